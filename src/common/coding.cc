@@ -5,9 +5,8 @@ namespace raftkv {
 bool ConsumeVarint(std::string_view* in, uint64_t* v) {
   *v = 0;
   for (int shift = 0; shift < 64; shift += 7) {
-    if (in->empty()) return false;
-    const auto byte = static_cast<uint8_t>(in->front());
-    in->remove_prefix(1);
+    uint8_t byte = 0;
+    if (!ConsumeByte(in, &byte)) return false;
     // The tenth byte carries one bit; more would not fit in 64.
     if (shift == 63 && byte > 1) return false;
     *v |= static_cast<uint64_t>(byte & 0x7f) << shift;
@@ -16,7 +15,8 @@ bool ConsumeVarint(std::string_view* in, uint64_t* v) {
   return false;
 }
 
-bool ConsumeLengthPrefixed(std::string_view* in, std::string_view* bytes) {
+// With its calls inlined, `size` stays in a register, and the function needs no stack protector.
+[[gnu::flatten]] bool ConsumeLengthPrefixed(std::string_view* in, std::string_view* bytes) {
   uint64_t size = 0;
   if (!ConsumeVarint(in, &size) || size > in->size()) return false;
   *bytes = in->substr(0, size);
