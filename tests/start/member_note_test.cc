@@ -95,7 +95,7 @@ TEST_F(LastWriteTest, ANoteInTheLogIsNotTheFirstIfTheCalendarHasOne) {
 
 TEST(MemberNoteTest, WithoutItsLogAMemberMayHaveWorkedUntilItsNextNote) {
   EXPECT_EQ(MayHaveWorkedUntil({.worked_ms = 60'000, .run_began_ms = 1000}), 70'000);
-  // No member has lagged in this run, so none lacks its writes.
+  // The member has stored no time since it started.
   EXPECT_EQ(MayHaveWorkedUntil({.worked_ms = 900, .run_began_ms = 1000}), 1000);
 }
 

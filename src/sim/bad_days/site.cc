@@ -145,7 +145,7 @@ void Site::HealOne(Host* leader) {
     chosen = std::ranges::find_if(all, [](const Host* host) { return NeedsHealing(*host); });
   if (chosen == all.end() || world_->now() < left_alone_until_[*chosen]) return;
   left_alone_until_[*chosen] = world_->now() + kRepairPatienceUs;
-  // The manual says so for a node that damage ends before it hears of `member heal`.
+  // The manual advises --heal if a damaged node keeps aborting before it hears of `member heal`.
   const Truth* const data = (*chosen)->truth();
   if (data != nullptr && data->aborts_after_member_heal > 1) (*chosen)->flags.heals = true;
   leader->MemberHeal(*chosen);
@@ -195,7 +195,7 @@ void Site::Repair() {
     if (AwaitWhole(had_leader ? 2 * kSecond : kRepairPatienceUs)) break;
     if (world_->now() > deadline)
       throw Stuck("the operator's commands don't make the cluster whole:" + ToString());
-    // `recover` refuses while a recovered cluster works, and the operator learns from that.
+    // `recover` refuses while a recovered cluster works, so after two tries the operator keeps that one.
     if (!had_leader && ChooseLeader(kept) == nullptr) kept = ChooseHistory(++choices > 2);
     if (Host* const leader = ChooseLeader(kept)) HealOne(leader);
   }

@@ -418,7 +418,7 @@ void Checker::OnApplied(const SimNode& node, const Entry& entry, const store::Ap
     return;
   }
   ghost.result = result;
-  // A restored member serves nobody until its own raise, which can go only by the clock.
+  // A restored member raises its revision again before it serves. That raise relies on the clock.
   if (entry.index == forced_to_ + 1 && history_.revision() <= revision_seen_ &&
       !node.store().applied().awaits_raise) {
     Fail(node, "goes on at a revision that clients may have seen before the recovery");

@@ -81,7 +81,8 @@ void HistoryJudge::OnRecovering(const Truth& survivor) {
 void HistoryJudge::OnSetAside(const Host& host, const Truth& data,
                               const std::vector<const Cluster*>& witnesses) {
   if (data.is_given_up) return;
-  // These two jumps make writes seem older than a recovery (docs/internals/durability.md).
+  // Writes seem older than a recovery if the survivor's clock was set back since, or this host's was
+  // set forward. docs/internals/durability.md states that limit.
   const uint64_t recovery = given_up_to_[data.cluster->root];
   for (const auto& other : world_->hosts) {
     const Cluster* const theirs = other->truth() != nullptr ? other->truth()->cluster : nullptr;
