@@ -223,5 +223,23 @@ TEST(SimEnvTest, AReadErrorWhileASnapshotIsTakenInIsNoticed) {
   EXPECT_LT(failed, 40);
 }
 
+TEST(SimEnvTest, ASnapshotEndsTheProcessIfTheDatabaseHasStoppedWriting) {
+  spdlog::set_level(spdlog::level::off);
+  SeedRocksDb(1);
+  Machine machine(1);
+  const SimEnv::Scope scope(&machine.env);
+  ASSERT_TRUE(Bootstrap(&machine).ok());
+  const auto engine = Open(&machine).value();
+  ASSERT_TRUE(engine->db()->Put({}, engine->raft_meta(), "key", "value").ok());
+  machine.disk.SetFaultHook([](DiskOp, const std::string& path) {
+    return path.ends_with(".sst") ? DiskResult::kIoError : DiskResult::kOk;
+  });
+  ASSERT_FALSE(engine->FlushLog().ok());
+  machine.disk.SetFaultHook(nullptr);
+
+  std::map<std::string, std::string> pairs;
+  EXPECT_THROW((void)engine->StageKv({WriteTable(&machine, &pairs)}), ProcessEnd);
+}
+
 }  // namespace
 }  // namespace raftkv::sim

@@ -10,6 +10,7 @@
 #include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/utilities/checkpoint.h>
+#include "common/check.h"
 #include "common/log.h"
 #include "common/progress/work_meter.h"
 #include "store/engine/engine.h"
@@ -69,6 +70,17 @@ rocksdb::Status ResumeFileDeletions(rocksdb::DB& db) {
 #else
   return db.EnableFileDeletions(/*force=*/false);
 #endif
+}
+
+// After an error in the background, RocksDB refuses all changes, and the log's next write ends the
+// process. But a member that waits for a snapshot writes no log, and would never be restarted.
+void AbortIfStopped(rocksdb::DB& db) {
+  rocksdb::WriteOptions options;
+  options.disableWAL = true;
+  rocksdb::WriteBatch empty;
+  const rocksdb::Status status = db.Write(options, &empty);
+  RAFTKV_CHECK(status.ok(), "can't install a snapshot, because the database has stopped writing: " +
+                                status.ToString());
 }
 
 }  // namespace
@@ -200,6 +212,7 @@ Status Engine::Ingest(rocksdb::ColumnFamilyHandle* family, const std::vector<std
 }
 
 StatusOr<uint64_t> Engine::StageKv(const std::vector<std::string>& tables) {
+  AbortIfStopped(*db_);
   uint64_t id = 0;
   {
     std::lock_guard lock(kv_mutex_);
