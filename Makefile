@@ -168,12 +168,12 @@ soak: build ## Run the long tests (minutes, gigabytes); or a cluster under load 
 sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	@scripts/install-deps
 	@scripts/build release raftkv-sim
-	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 2 }') --jobs 0 --shrink
-	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 8 }') --jobs 0 --bad-days
-	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 8 }') --jobs 0 --bad-days \
-	  --sick-members --filling-disks --with lost-tail membership
-	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 8 }') --jobs 0 --sick-members
-	@build/release/bin/raftkv-sim --hours $$(awk 'BEGIN { print $(or $(HOURS),1) / 8 }') --jobs 0 --filling-disks
+	@status=0; \
+	  run() { hours=$$(awk "BEGIN { print $(or $(HOURS),1) * $$1 }"); shift; \
+	    build/release/bin/raftkv-sim --hours "$$hours" --jobs 0 --keep-going "$$@" || status=$$?; }; \
+	  run 1/8 --bad-days --sick-members --filling-disks --with lost-tail membership; \
+	  run 1/8 --bad-days; run 1/2 --shrink; run 1/8 --sick-members; run 1/8 --filling-disks; \
+	  exit $$status
 
 bench: ## Install etcd's server (not started) to measure against, and build
 	@scripts/install-deps --bench
