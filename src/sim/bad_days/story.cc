@@ -6,6 +6,7 @@
 
 #include "datadir/markers.h"
 #include "sim/judges/backup_judge.h"
+#include "store/records/calendar_notes.h"
 
 namespace raftkv::sim::bad_days {
 namespace {
@@ -13,6 +14,17 @@ namespace {
 constexpr uint64_t kUnaidedPatienceUs = 60 * kSecond;
 // This leaves time for a few elections.
 constexpr uint64_t kWritePauseMaxUs = 10 * kSecond;
+
+// Of two voters, the one with a wrong clock may set the calendar.
+bool HasCalendarBeenAhead(Host* host) {
+  if (!host->runs()) return false;
+  const store::KvStore& state = host->node.store();
+  const int64_t true_ms =
+      (static_cast<int64_t>(host->node.clock().micros) - host->clock_ahead_us) / 1000;
+  return std::ranges::any_of(store::NotesOf(state.calendar()), [&](const store::AppliedNote& each) {
+    return static_cast<int64_t>(state.applied().time_ms) + each.note.offset_ms > true_ms + 1000;
+  });
+}
 
 }  // namespace
 
@@ -268,11 +280,12 @@ Story::Cure Story::LoseMajority(bool is_sound) {
   // Then the others have writes that it lacks.
   survivor->is_cut_off = rng_.Percent(60);
   Pass(5);
+  // Such a calendar can make writes seem newer than the recovery, and in doubt a member keeps them.
+  bool is_curable = flags_.heals && std::ranges::none_of(lost, HasCalendarBeenAhead);
   for (Host* machine : lost) machine->SwitchOff();
   survivor->is_cut_off = false;
   // After a hasty recovery, a member without its log can't tell whether it was lost by then.
   const bool is_hasty = rng_.Percent(60);
-  bool is_curable = flags_.heals;
   world_->RunFor(rng_.Between(kSecond, 4 * kSecond) + (is_hasty ? 0 : 10 * kSecond));
   if (!Recover(survivor) && is_sound)
     throw Stuck("the survivor does not begin to lead:" + site_.ToString());
