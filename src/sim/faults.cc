@@ -364,19 +364,23 @@ void Faults::ChangeMembership(Rng* rng) {
     if (leader->node.core().membership().IsLearner(each->node.id())) learner = each->node.id();
   }
   const NodeId fresh(rng->Next());
-  const uint64_t what = rng->Below(5);
+  const uint64_t kind = rng->Below(5);
+  const bool adds_learner = kind > 1;
+  const bool promotes = kind > 0;
+  const bool takes_vote = kind != 1;
+  const bool removes = kind == 4;
   const bool alone = rng->Percent(30);  // so that the change is not committed
   const uint64_t alone_us = rng->Between(kSecond, 8 * kSecond);
   if (leader == nullptr) return;
   const auto change = [=](const server::ClusterView& view) -> StatusOr<Membership> {
     Membership target = view.membership;
     // This fails unless the machine's member was removed.
-    if (auto added = server::AddMember(view, fresh, {host->url()}, /*learner=*/what > 1, SIZE_MAX);
+    if (auto added = server::AddMember(view, fresh, {host->url()}, adds_learner, SIZE_MAX);
         added.ok())
       return added;
     // If one voter goes and another comes, that takes a joint configuration.
-    if (what > 0 && target.learners.erase(learner) > 0) target.voters.insert(learner);
-    if (what != 1 && target.voters.size() > 1 && target.voters.erase(id) > 0 && what != 4)
+    if (promotes && target.learners.erase(learner) > 0) target.voters.insert(learner);
+    if (takes_vote && target.voters.size() > 1 && target.voters.erase(id) > 0 && !removes)
       target.learners.insert(id);
     if (target == view.membership)
       return Status(Code::kFailedPrecondition, "there is nothing to change");
@@ -392,7 +396,7 @@ void Faults::ChangeMembership(Rng* rng) {
   if (!leader->node.up() || leader->node.core().config_index() == before) return;
   world_->Count(Fault::kMembership);
   Truth* const data = host->truth();
-  if (what == 4 && was_voter && data != nullptr && data->cluster == leader->cluster())
+  if (removes && was_voter && data != nullptr && data->cluster == leader->cluster())
     data->is_being_removed = true;
   if (alone && plan_.of(Fault::kIsolate) > 0) Isolate(leader, alone_us);
 }
