@@ -43,7 +43,11 @@ StatusOr<Shipper::Match> Shipper::MatchEnd(const std::string& series, const Chan
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<FullCopy> copies, ListCopies(place_, series));
   if (copies.empty() || copies.back().position.index <= last.last) return Match::kSame;
   const LogPosition position = copies.back().position;
-  if (position.index > applied) return Match::kUnknown;
+  if (position.index > applied) {
+    // A new leader may have written this copy after the last barrier.
+    RAFTKV_ASSIGN_OR_RETURN(applied, source_->CatchUp());
+    if (position.index > applied) return Match::kUnknown;
+  }
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<Entry> between,
                           ReadLog(last.last + 1, position.index, kChangesFileBytes));
   const bool fits = between.back().position() == position &&

@@ -60,6 +60,16 @@ TEST(Shipper, ACutLogOrAnotherLogBeginsANewSeries) {
   EXPECT_EQ(s.CountSeries(), 3u);
 }
 
+TEST(Shipper, ADeposedLeaderBeginsNoSeriesBecauseOfItsSuccessorsCopy) {
+  Shipping s;
+  s.Put();
+  const store::AppliedRecord before_election = s.applied;
+  s.Append(EntryKind::kNoop, "");
+  s.Copy();
+  ASSERT_EQ(Shipper(s.options, &s.place, &s).Ship(before_election), Status::Ok());
+  EXPECT_EQ(s.CountSeries(), 1u);
+}
+
 TEST(Shipper, AnIdleLeaderMakesTwoRequestsInEachQuietPeriodAndShipsAWriteAtOnce) {
   Shipping s;
   s.options.quiet_ms = 60;
