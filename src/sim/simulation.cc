@@ -10,6 +10,12 @@ namespace {
 // This leaves time for twenty elections, and for leases to end.
 constexpr uint64_t kPatienceUs = 120 * kSecond;
 
+// A member whose disk has lost data may stay down, unless it can heal.
+bool IsExcused(const Host& host) {
+  const bool is_rotten = host.truth() != nullptr && host.truth()->is_rotten;
+  return host.is_at_risk && !host.runs() && (is_rotten || !host.flags.heals);
+}
+
 }  // namespace
 
 void Simulation::Run() {
@@ -43,17 +49,27 @@ bool Simulation::MayNeedOperator() const {
   return world_.plan().of(Fault::kMembership) > 0 && std::ranges::any_of(site_, &Host::is_at_risk);
 }
 
-// Without any help, writes must succeed again, and all members must catch up. Those whose disks have
-// lost data are excused if they say so, unless they can heal.
+// Without any help, writes must succeed again, and all members must catch up.
 void Simulation::AwaitService() {
   const auto serves = [this, since = world_.now()] {
     const Host* const leader = site_.Leader();
-    if (leader == nullptr || site_.acknowledged_at() <= since) return false;
+    if (leader == nullptr) return false;
     const Membership& members = leader->node.core().membership();
+    const auto host_of = [&](NodeId id) -> const Host& {
+      return *world_.HostAt(members.info.at(id).peer_urls.front());
+    };
+    // Only its own member or an operator can end the alarm NOSPACE.
+    const auto awaits_operator = [&](const etcdserverpb::AlarmMember& alarm) {
+      const NodeId id(alarm.memberid());
+      return alarm.alarm() == etcdserverpb::NOSPACE && members.Contains(id) &&
+             IsExcused(host_of(id));
+    };
+    if (site_.acknowledged_at() <= since &&
+        std::ranges::none_of(leader->node.store().Alarms(), awaits_operator))
+      return false;
     return std::ranges::all_of(members.All(), [&](NodeId id) {
-      const Host& host = *world_.HostAt(members.info.at(id).peer_urls.front());
-      const bool is_rotten = host.truth() != nullptr && host.truth()->is_rotten;
-      if (host.is_at_risk && !host.runs() && (is_rotten || !host.flags.heals)) return true;
+      const Host& host = host_of(id);
+      if (IsExcused(host)) return true;
       return bad_days::Site::HasCaughtUp(host, *leader) &&
              (members.IsVoter(id) || !members.info.at(id).promote);
     });

@@ -60,7 +60,8 @@ void Host::Sleep(int64_t ms) {
 
 void Host::RunProcess() {
   if (const Status started = Start(); !started.ok()) {
-    const bool is_intact = !HasDiskFault() && truth_ && !truth_->is_rotten && !truth_->has_cut_wal;
+    const bool is_intact =
+        !HasDiskFault() && truth_ && !truth_->is_rotten && !truth_->may_refuse_start;
     if (is_intact && started.code() != Code::kFailedPrecondition) {
       throw Crashed(name_ + " refuses an intact directory: " + started.ToString());
     }
@@ -91,7 +92,7 @@ Status Host::Start() {
   }
   NoticeDatabase();
   if (truth_.get() == broken) throw Violation(name_ + " runs a database that has lost CURRENT");
-  truth_->has_cut_wal = false;
+  truth_->may_refuse_start = false;
   world_->histories->OnOpened(*this, data(), truth_.get());
   return RunMember();
 }

@@ -87,6 +87,8 @@ void BackupJudge::Store(const std::string& path, const std::string& bytes) {
     world_->Count(Job::kFullBackup);
     series.copies[path] = copy->position.index;
     series.had_copy = true;
+  } else if (const auto mark = ParsePath<backup::MarkName>(path); mark && series.begin.none()) {
+    series.begin = mark->index;
   }
   const uint64_t last = series.cluster->checker.LastWrite(series.Reach());
   ever_last_.insert(last);
@@ -124,7 +126,7 @@ void BackupJudge::OnCut(const Host& host, Index index) const {
   if (!world_->plan().has_backup) return;
   Index end;
   for (const auto& [name, series] : series_) {
-    if (series.cluster == host.cluster()) end = std::max(end, series.end);
+    if (series.cluster == host.cluster()) end = std::max({end, series.begin, series.end});
   }
   if (!end.none() && host.cluster()->checker.LastCommand(index) > end) {
     throw Violation(fmt::format("{} deletes its log up to {}, but the backup ends at {}",
