@@ -392,5 +392,22 @@ TEST_F(SnapshotFile, IsRestoredToANewClusterWithTheRevisionRaised) {
   EXPECT_EQ(RestoreSnapshot(path_, options).status().code(), Code::kAlreadyExists);
 }
 
+TEST_F(SnapshotFile, ARestoreRecordsAParentThatNoMemberHasPublishedYet) {
+  TestNode node;
+  node.Put("a", "1");
+  Write(&node);
+  RestoreOptions options;
+  options.engine.path = dir_.path() + "/restored";
+  options.identity = {.cluster = ClusterId(9), .node = NodeId(4), .node_name = "n4"};
+  options.members = {NodeId(4)};
+  options.source_history = ClusterHistory{HistoryId(77), node.engine().identity().cluster};
+  ASSERT_EQ(RestoreSnapshot(path_, options).status(), Status::Ok());
+
+  const auto engine = Engine::Open(options.engine).value();
+  std::string record;
+  ASSERT_TRUE(engine->db()->Get({}, engine->raft_meta(), kClusterHistoryKey, &record).ok());
+  EXPECT_EQ(DecodeClusterHistory(record).value().ancestors.at(0).id, HistoryId(77));
+}
+
 }  // namespace
 }  // namespace raftkv::store
