@@ -10,6 +10,10 @@
 #include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/utilities/checkpoint.h>
+#if __has_include(<rocksdb/advanced_cache.h>)  // Since version 8, it defines the class Cache.
+#include <rocksdb/advanced_cache.h>
+#endif
+
 #include "common/check.h"
 #include "common/log.h"
 #include "common/progress/work_meter.h"
