@@ -171,6 +171,33 @@ TEST(MergePlannerTest, ACompactionStopsBeforeTheDiskIsFullAndGoesOnWithMoreRoom)
   EXPECT_GT(planner.Step(facts).compaction_limit.value(), 0u);
 }
 
+TEST(MergePlannerTest, AllTablesAreMergedAtOnceIfOneIsTooLargeToCopy) {
+  store::MergePlanner planner({.reserve_bytes = 64 << 20});
+  store::MergeFacts facts = FactsOfAnEmptyStore();
+  facts.is_disk_full = facts.is_requested = true;
+  facts.free_bytes = 50 << 20;
+  facts.kv.levels.clear();
+  for (int level = 0; level <= 6; ++level) {
+    std::vector<rocksdb::SstFileMetaData> tables(level >= 4 ? 1 : 0);
+    for (auto& table : tables) facts.kv.size += table.size = 60 << 20;
+    facts.kv.levels.emplace_back(level, tables.size() * (60 << 20), std::move(tables));
+  }
+  int merges_of_all = 0;
+  store::MergeOrders orders;
+  for (int steps = 0; steps < 100 && !orders.answer; ++steps) {
+    for (const store::MergeJob& job : orders.jobs) {
+      if (job.tables.size() == 3 && job.level == 6 && job.keep_free_bytes > 0) ++merges_of_all;
+      store::MergeResult result = Status(Code::kResourceExhausted, "no room");
+      if (job.kind == store::MergeJob::Kind::kFlush) result = size_t{0};
+      planner.OnDone(job.lane, result, facts);
+    }
+    facts.now += std::chrono::seconds(1);
+    orders = planner.Step(facts);
+  }
+  EXPECT_EQ(merges_of_all, 1);
+  EXPECT_EQ(orders.answer.value().code(), Code::kResourceExhausted);
+}
+
 TEST(MergePlannerTest, TablesFitTheReserveUnlessThereWouldBeTooMany) {
   const auto table_mib = [](uint64_t reserve_mib, uint64_t store_mib) {
     store::MergeFacts facts = FactsOfAnEmptyStore();

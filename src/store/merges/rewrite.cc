@@ -15,6 +15,8 @@ using Kind = MergeJob::Kind;
 // RocksDB deletes a merge's old files after the merge has returned, so room may come a moment later.
 constexpr auto kRetryPause = std::chrono::milliseconds(200);
 constexpr int kTriesWithoutRoom = 8;
+// It is not the last try, because waits for a busy table count as tries too.
+constexpr int kTryThatMergesAll = kTriesWithoutRoom - 2;
 
 uint64_t FloorBytes(const MergeOptions& options) {
   return std::clamp(options.reserve_bytes / 4, 4 * options.mebibyte, 64 * options.mebibyte);
@@ -348,6 +350,14 @@ std::optional<MergeJob> Rewrite::NextSmallStep(const MergeFacts& facts) {
   const uint64_t step_bytes = std::clamp(BytesAbove(facts.free_bytes, floor_bytes_) / 2,
                                          options_.mebibyte / 4, 256 * options_.mebibyte);
   MergeJob job{.level = LevelBelow(kv, 0).level - 1, .table_bytes_max = step_bytes / 4};
+  // A flush can leave a table that is too large to copy. A merge of all tables writes only the data in
+  // use, so it may still fit.
+  if (tries_ == kTryThatMergesAll && facts.is_disk_full) {
+    for (const auto& table : AllTables(kv)) job.tables.push_back(table.name);
+    job.level = kv.levels.back().level;
+    is_splitting_ = false;
+    if (!job.tables.empty()) return job;
+  }
   uint64_t bytes = 0;
   for (const auto& oldest : kv.levels.front().files | std::views::reverse) {
     bytes += oldest.size;
