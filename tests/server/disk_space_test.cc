@@ -183,11 +183,14 @@ TEST(MergePlannerTest, AllTablesAreMergedAtOnceIfOneIsTooLargeToCopy) {
     facts.kv.levels.emplace_back(level, tables.size() * (60 << 20), std::move(tables));
   }
   int merges_of_all = 0;
+  int busy_left = 20;
   store::MergeOrders orders;
   for (int steps = 0; steps < 100 && !orders.answer; ++steps) {
     for (const store::MergeJob& job : orders.jobs) {
-      if (job.tables.size() == 3 && job.level == 6 && job.keep_free_bytes > 0) ++merges_of_all;
-      store::MergeResult result = Status(Code::kResourceExhausted, "no room");
+      const bool is_busy = !job.tables.empty() && busy_left-- > 0;
+      if (!is_busy && job.tables.size() == 3 && job.level == 6) ++merges_of_all;
+      store::MergeResult result =
+          Status(is_busy ? Code::kUnavailable : Code::kResourceExhausted, "refused");
       if (job.kind == store::MergeJob::Kind::kFlush) result = size_t{0};
       planner.OnDone(job.lane, result, facts);
     }

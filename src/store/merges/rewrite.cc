@@ -15,8 +15,6 @@ using Kind = MergeJob::Kind;
 // RocksDB deletes a merge's old files after the merge has returned, so room may come a moment later.
 constexpr auto kRetryPause = std::chrono::milliseconds(200);
 constexpr int kTriesWithoutRoom = 8;
-// It is not the last try, because waits for a busy table count as tries too.
-constexpr int kTryThatMergesAll = kTriesWithoutRoom - 2;
 
 uint64_t FloorBytes(const MergeOptions& options) {
   return std::clamp(options.reserve_bytes / 4, 4 * options.mebibyte, 64 * options.mebibyte);
@@ -217,8 +215,9 @@ std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts) {
 void Rewrite::OnDone(const MergeResult& result, const MergeFacts& facts) {
   constexpr int kTriesWhileBusy = 3000;
   const Code code = result.status().code();
+  waits_ = code == Code::kUnavailable ? waits_ + 1 : 0;
   if (code == Code::kResourceExhausted) return OnNoRoom(FloorBytes(options_), facts);
-  if (code == Code::kUnavailable && needs_all_room() && ++tries_ < kTriesWhileBusy) {
+  if (code == Code::kUnavailable && needs_all_room() && waits_ < kTriesWhileBusy) {
     retry_at_ = facts.now + kRetryPause;  // a merge from before the pause still runs
   } else if (!result.ok()) {
     result_ = result.status();
@@ -242,7 +241,8 @@ void Rewrite::OnNoRoom(uint64_t bytes_missing, const MergeFacts& facts) {
     const uint64_t lowest = std::max(LastBytes(options_), 4 * options_.mebibyte);
     floor_bytes_ = std::min(floor_bytes_, std::max(floor_bytes_ / 2, lowest));
   }
-  if (phase_ != Phase::kPieces && ++tries_ < kTriesWithoutRoom) return;
+  const bool may_merge_all = phase_ == Phase::kSmallSteps && facts.is_disk_full;
+  if (phase_ != Phase::kPieces && ++tries_ < kTriesWithoutRoom + (may_merge_all ? 1 : 0)) return;
   if (!small_steps_up_to_ && facts.kv.size > facts.kv.levels.back().size) {
     LogInfo("merging tables in small steps, because the disk has little room");
     // Tables that hold only later writes stay where they are. Otherwise this might never end.
@@ -352,7 +352,7 @@ std::optional<MergeJob> Rewrite::NextSmallStep(const MergeFacts& facts) {
   MergeJob job{.level = LevelBelow(kv, 0).level - 1, .table_bytes_max = step_bytes / 4};
   // A flush can leave a table that is too large to copy. A merge of all tables writes only the data in
   // use, so it may still fit.
-  if (tries_ == kTryThatMergesAll && facts.is_disk_full) {
+  if (tries_ == kTriesWithoutRoom) {
     for (const auto& table : AllTables(kv)) job.tables.push_back(table.name);
     job.level = kv.levels.back().level;
     is_splitting_ = false;

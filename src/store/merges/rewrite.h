@@ -82,6 +82,7 @@ class Rewrite {
   std::optional<Status> result_;
   MergeFacts::Time retry_at_;
   int tries_ = 0;  // in a row that got no further
+  int waits_ = 0;  // in a row, for tables that another merge holds
 
   int64_t flushed_revision_ = 0;
   std::map<std::string, uint64_t> unmerged_;  // the sizes of the lowest tables, by their last keys
