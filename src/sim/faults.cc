@@ -196,18 +196,15 @@ void Faults::LoseTailOf(Host* host, bool put_back, uint64_t part, uint64_t down)
   SimDisk& disk = host->node.disk();
   Truth* const truth = host->truth();
   truth->has_lost_tail = true;
-  if (put_back && !truth->older_copy.empty()) {
-    // In the copy it may be the only voter, who can't fetch what it lacks.
-    if (plan_.of(Fault::kMembership) > 0) truth->may_refuse_start = true;
+  if (put_back && !truth->older_copy.empty())
     return disk.PutBack(SimNode::kDatabase, truth->older_copy);
-  }
   std::string newest;
   for (const std::string& path : disk.Files()) {
     if (path.starts_with("/node/db/") && path.ends_with(".log") && !disk.Find(path)->data.empty())
       newest = path;
   }
   if (newest.empty()) return;
-  truth->may_refuse_start = true;
+  truth->has_cut_wal = true;
   // Of what was logged: what was only written ahead is no loss.
   const uint64_t logged = disk.Find(newest)->data.find_last_not_of('\0') + 1;
   disk.LoseTail(newest, logged * part / 1000);

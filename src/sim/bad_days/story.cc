@@ -15,15 +15,24 @@ constexpr uint64_t kUnaidedPatienceUs = 60 * kSecond;
 // This leaves time for a few elections.
 constexpr uint64_t kWritePauseMaxUs = 10 * kSecond;
 
-// Of two voters, the one with a wrong clock may set the calendar.
-bool HasCalendarBeenAhead(Host* host) {
+// Returns whether the host would find the calendar ahead after a crash.
+bool IsCalendarAhead(Host* host) {
   if (!host->runs()) return false;
   const store::KvStore& state = host->node.store();
-  const int64_t true_ms =
-      (static_cast<int64_t>(host->node.clock().micros) - host->clock_ahead_us) / 1000;
-  return std::ranges::any_of(store::NotesOf(state.calendar()), [&](const store::AppliedNote& each) {
-    return static_cast<int64_t>(state.applied().time_ms) + each.note.offset_ms > true_ms + 1000;
-  });
+  const int64_t true_offset_ms =
+      (static_cast<int64_t>(host->node.clock().micros) - host->clock_ahead_us) / 1000 -
+      static_cast<int64_t>(state.applied().time_ms);
+  const std::vector<store::AppliedNote> notes = store::NotesOf(state.calendar());
+  uint64_t corrected_ms = UINT64_MAX;
+  for (auto each = notes.rbegin(); each != notes.rend(); ++each) {
+    if (each->note.offset_ms > true_offset_ms + 1000) {
+      const SimEnv::Scope scope(host->node.env());
+      const StatusOr<store::AppliedRecord> flushed = state.DurableApplied();
+      return !flushed.ok() || flushed->time_ms <= corrected_ms;
+    }
+    corrected_ms = each->clock_ms;
+  }
+  return false;
 }
 
 }  // namespace
@@ -280,8 +289,13 @@ Story::Cure Story::LoseMajority(bool is_sound) {
   // Then the others have writes that it lacks.
   survivor->is_cut_off = rng_.Percent(60);
   Pass(5);
-  // Such a calendar can make writes seem newer than the recovery, and in doubt a member keeps them.
-  bool is_curable = flags_.heals && std::ranges::none_of(lost, HasCalendarBeenAhead);
+  // While only two voters run, a wrong clock may set the calendar. Writes then seem newer than the
+  // recovery, and in doubt a member keeps them.
+  const bool is_in_doubt =
+      is_sound &&
+      std::ranges::any_of(site_, [](const Host* host) { return host->clock_ahead_us > 0; }) &&
+      std::ranges::any_of(lost, IsCalendarAhead);
+  bool is_curable = flags_.heals && !is_in_doubt;
   for (Host* machine : lost) machine->SwitchOff();
   survivor->is_cut_off = false;
   // After a hasty recovery, a member without its log can't tell whether it was lost by then.

@@ -31,7 +31,7 @@ class BackupJudge {
  private:
   struct Series {
     const Cluster* cluster = nullptr;
-    Index begin;  // of its first mark; a full copy takes the place of the entries up to there
+    Index begin;  // of its first mark; a full copy will replace the entries up to there
     Index end;    // of its files of changes
     std::map<std::string, std::pair<Index, Index>> changes;  // the first and last entry, by path
     std::map<std::string, Index> copies;
