@@ -72,7 +72,7 @@ class Shipper {
   StatusOr<Latest> ShipAndMark(const store::AppliedRecord& applied, uint64_t clock_ms,
                                Marking marking = Marking::kIfDue);
   // For a member that stops, in any role: adds what it has applied to `series`, which is known to
-  // reach `shipped`. Needs no read barrier, and therefore never begins a series.
+  // reach `shipped`. `applied` need not follow a read barrier, so this never begins a series.
   Status ShipRest(const std::string& series, Index shipped, const store::AppliedRecord& applied);
 
   // The rest holds after ShipAndMark has succeeded.
