@@ -35,7 +35,11 @@ def start(make_cluster):
         for node in cluster.nodes:
             node.disk = SlowDisk(node)
             disks.append(node.disk)
-        return cluster.start()
+        # A new member is ready before its name is in the log, and until then doctor shows its id.
+        for node in cluster.start().nodes:
+            wait_until(lambda node=node: all(each.name for each in node.client.invoke("Cluster/MemberList").members),
+                       f"{node} knows the names of all members")
+        return cluster
 
     yield start_cluster
     for disk in disks:
