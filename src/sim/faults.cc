@@ -60,8 +60,14 @@ void Faults::Start() {
   });
   Repeat(Fault::kLostTail, [this](Rng* rng) {
     for (Host* host : hosts_) {
-      if (host->runs() && rng->Percent(60))
-        host->truth()->older_copy = host->node.disk().CopyOf(SimNode::kDatabase);
+      if (!host->runs() || !rng->Percent(60)) continue;
+      host->truth()->older_copy = host->node.disk().CopyOf(SimNode::kDatabase);
+      // The newest configuration may not be on the disk yet.
+      const Membership& newest = host->node.core().membership();
+      const std::set alone{host->node.id()};
+      host->truth()->may_be_only_voter_in_copy =
+          newest.voters == alone ||
+          host->node.store().Configuration().value_or(newest).voters == alone;
     }
   });
   Repeat(Fault::kLostTail, [this](Rng* rng) { LoseTail(rng, rng->Percent(50)); });
@@ -196,15 +202,18 @@ void Faults::LoseTailOf(Host* host, bool put_back, uint64_t part, uint64_t down)
   SimDisk& disk = host->node.disk();
   Truth* const truth = host->truth();
   truth->has_lost_tail = true;
-  if (put_back && !truth->older_copy.empty())
+  if (put_back && !truth->older_copy.empty()) {
+    // The only voter can't fetch what it has lost.
+    truth->may_refuse_start = truth->may_refuse_start || truth->may_be_only_voter_in_copy;
     return disk.PutBack(SimNode::kDatabase, truth->older_copy);
+  }
   std::string newest;
   for (const std::string& path : disk.Files()) {
     if (path.starts_with("/node/db/") && path.ends_with(".log") && !disk.Find(path)->data.empty())
       newest = path;
   }
   if (newest.empty()) return;
-  truth->has_cut_wal = true;
+  truth->may_refuse_start = true;
   // Of what was logged: what was only written ahead is no loss.
   const uint64_t logged = disk.Find(newest)->data.find_last_not_of('\0') + 1;
   disk.LoseTail(newest, logged * part / 1000);

@@ -60,12 +60,9 @@ void Host::Sleep(int64_t ms) {
 
 void Host::RunProcess() {
   if (const Status started = Start(); !started.ok()) {
-    const bool is_intact = !HasDiskFault() && truth_ && !truth_->is_rotten && !truth_->has_cut_wal;
-    // In an older copy, the member may be the only voter, who can't fetch what it has lost.
-    const bool is_alone = is_intact && truth_->has_lost_tail &&
-                          world_->plan().of(Fault::kMembership) > 0 &&
-                          started.message().find("No other member has them") != std::string::npos;
-    if (is_intact && !is_alone && started.code() != Code::kFailedPrecondition) {
+    const bool is_intact =
+        !HasDiskFault() && truth_ && !truth_->is_rotten && !truth_->may_refuse_start;
+    if (is_intact && started.code() != Code::kFailedPrecondition) {
       throw Crashed(name_ + " refuses an intact directory: " + started.ToString());
     }
     const std::set refusals{Code::kFailedPrecondition, Code::kCorruption, Code::kIoError};
@@ -95,7 +92,7 @@ Status Host::Start() {
   }
   NoticeDatabase();
   if (truth_.get() == broken) throw Violation(name_ + " runs a database that has lost CURRENT");
-  truth_->has_cut_wal = false;
+  truth_->may_refuse_start = false;
   world_->histories->OnOpened(*this, data(), truth_.get());
   return RunMember();
 }

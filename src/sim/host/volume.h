@@ -16,10 +16,11 @@ struct Truth {
   uint64_t run = 0;  // identifies the last process that used it; 0 after damage, or in a copy
   Shadow log;        // when that process ended
   SimDisk::Copy older_copy;
+  bool may_be_only_voter_in_copy = false;
 
   bool is_rotten = false;         // bits have flipped, or files are gone
   bool has_lost_tail = false;     // it has gone back in time
-  bool has_cut_wal = false;       // since its last start
+  bool may_refuse_start = false;  // because of what it has lost since its last start
   bool had_read_error = false;    // the member may rightly believe that it is damaged
   bool is_given_up = false;       // by `member heal` or `member remove`
   bool is_being_removed = false;  // `member remove` was run, but may be lost
