@@ -37,7 +37,7 @@ def start(make_cluster):
             disks.append(node.disk)
         # A new member is ready before its name is in the log, and until then doctor shows its id.
         for node in cluster.start().nodes:
-            wait_until(lambda node=node: all(each.name for each in node.client.invoke("Cluster/MemberList").members),
+            wait_until(lambda node=node: all(each.name for each in node.client.members().members),
                        f"{node} knows the names of all members")
         return cluster
 
