@@ -75,7 +75,7 @@ class RetryPolicy {
  private:
   CallKind kind_;
   size_t attempts_ = 0;
-  size_t sent_ = 0;
+  size_t connected_ = 0;  // the attempts that reached a server, if only with a login
   bool may_have_taken_effect_ = false;
   bool without_session_ = false;
 };

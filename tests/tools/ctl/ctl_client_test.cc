@@ -331,6 +331,15 @@ TEST(RetryPolicy, WhatAnEndpointThatHangsMayUseUp) {
   EXPECT_EQ(policy.AttemptTimeout(total, milliseconds(2000), 3), milliseconds(2000));
 }
 
+TEST(RetryPolicy, ASlowLoginGetsTheRestOfTheTimeAtTheThirdAttempt) {
+  RetryPolicy policy(CallKind::kRead);
+  const milliseconds total(4000);
+  EXPECT_EQ(policy.OnLoginFailed(StatusCode::DEADLINE_EXCEEDED), Verdict::kRetry);
+  EXPECT_EQ(policy.AttemptTimeout(total, milliseconds(3000), 3), milliseconds(1000));
+  EXPECT_EQ(policy.OnLoginFailed(StatusCode::DEADLINE_EXCEEDED), Verdict::kRetry);
+  EXPECT_EQ(policy.AttemptTimeout(total, milliseconds(2000), 3), milliseconds(2000));
+}
+
 TEST(RetryPolicy, WaitsOnlyAfterARoundOverAllEndpoints) {
   RetryPolicy policy(CallKind::kRead);
   std::vector<int64_t> waits;
