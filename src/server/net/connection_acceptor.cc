@@ -29,6 +29,9 @@ constexpr auto kExhaustedPause = std::chrono::milliseconds(100);
 
 // How long a client may take to show its protocol, and then for the rest of a TLS handshake.
 constexpr auto kSilenceMax = std::chrono::seconds(10);
+// At a port of gRPC and HTTP/1, a client may wait so long before its first byte, as connection pools
+// and browsers do. An idle HTTP/1 connection lasts no longer.
+constexpr auto kUnusedMax = std::chrono::seconds(60);
 // After so long, it may have to give its descriptor to another client.
 constexpr auto kSilenceWhenFull = std::chrono::seconds(2);
 // With fewer than these, a port is crowded.
@@ -154,6 +157,11 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     is_late_ = false;
     if (!is_over && since_ != since) return;
     const bool is_silent = !is_over && listener_->takes_plain && bytes_seen_ == 0;
+    if (is_silent && MayStayUnused()) {
+      timer_ = acceptor_->loop_.SetTimer(rpc::EventLoop::Clock::now() + kSilenceMax,
+                                         [this] { OnTimeout(); });
+      return;
+    }
     if ((!is_over && tls_ != nullptr && tls_->is_open()) ||
         (is_silent && !acceptor_->expects_grpc_)) {
       HandOver(acceptor_->take_http1_);
@@ -162,6 +170,13 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
       HandOverAsHttp2();
     }
     End();
+  }
+
+  // A guess at the protocol may be wrong, so it is put off. But only the servers close idle
+  // connections for lack of memory.
+  bool MayStayUnused() const {
+    return acceptor_->expects_grpc_ && acceptor_->take_http1_ && !acceptor_->room_.is_full() &&
+           rpc::EventLoop::Clock::now() - since_ < kUnusedMax;
   }
 
   // The functions below return true when the connection was passed on or is to be closed, and false

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import resource
+import select
 import socket
 import struct
 
@@ -102,6 +103,16 @@ def test_idle_connections_give_way_to_probes_when_descriptors_run_out(make_clust
                     connection.sendall(text)
                     connection.recv(100)
         assert call(node, "GET", "/healthz").status == 200
+
+
+def test_a_connection_may_be_opened_long_before_its_first_request(node, connect):
+    http1, http2 = connect(node, b""), connect(node, b"")
+    assert select.select([http1, http2], [], [], 11)[0] == [], "the server has guessed the protocol"
+    http1.sendall(b"GET /healthz HTTP/1.1\r\n\r\n")
+    assert read_to(http1, b"\r\n").startswith(b"HTTP/1.1 200")
+    http2.sendall(PREFACE)
+    settings_acknowledged = b"\0\0\0\4\1\0\0\0\0"
+    read_to(http2, settings_acknowledged)
 
 
 def test_the_largest_value_fits_into_json(node):
