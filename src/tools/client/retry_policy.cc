@@ -51,14 +51,14 @@ Verdict RetryPolicy::OnNotSent() {
 }
 
 Verdict RetryPolicy::OnLoginFailed(grpc::StatusCode code) {
-  ++connected_;
+  if (code == grpc::StatusCode::DEADLINE_EXCEEDED) ++timed_attempts_;
   const Verdict verdict = OnNotSent();
   return IsFinal(code) ? OnDeadline() : verdict;
 }
 
 Verdict RetryPolicy::OnStatus(grpc::StatusCode code, std::string_view message) {
   ++attempts_;
-  ++connected_;
+  ++timed_attempts_;
   if (code == grpc::StatusCode::OK) return Verdict::kDone;
   const Reason reason = ReasonOfText(message);
   if (reason == Reason::kApplied) return Verdict::kApplied;
@@ -88,7 +88,7 @@ Verdict RetryPolicy::OnDeadline() const {
 std::chrono::milliseconds RetryPolicy::AttemptTimeout(std::chrono::milliseconds total,
                                                       std::chrono::milliseconds remaining,
                                                       size_t endpoints) const {
-  if (endpoints < 2 || connected_ >= 2) return remaining;
+  if (endpoints < 2 || timed_attempts_ >= 2) return remaining;
   return std::min(remaining, total / 4);
 }
 

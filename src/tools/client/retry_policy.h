@@ -75,7 +75,7 @@ class RetryPolicy {
  private:
   CallKind kind_;
   size_t attempts_ = 0;
-  size_t connected_ = 0;  // the attempts that reached a server, if only with a login
+  size_t timed_attempts_ = 0;  // those that sent the request, or whose login timed out
   bool may_have_taken_effect_ = false;
   bool without_session_ = false;
 };

@@ -334,6 +334,7 @@ TEST(RetryPolicy, WhatAnEndpointThatHangsMayUseUp) {
 TEST(RetryPolicy, ASlowLoginGetsTheRestOfTheTimeAtTheThirdAttempt) {
   RetryPolicy policy(CallKind::kRead);
   const milliseconds total(4000);
+  EXPECT_EQ(policy.OnLoginFailed(StatusCode::UNAVAILABLE), Verdict::kRetry);  // it takes no time
   EXPECT_EQ(policy.OnLoginFailed(StatusCode::DEADLINE_EXCEEDED), Verdict::kRetry);
   EXPECT_EQ(policy.AttemptTimeout(total, milliseconds(3000), 3), milliseconds(1000));
   EXPECT_EQ(policy.OnLoginFailed(StatusCode::DEADLINE_EXCEEDED), Verdict::kRetry);
