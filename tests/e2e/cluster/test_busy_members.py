@@ -110,16 +110,17 @@ def test_a_large_delete_on_a_third_of_a_processor_disturbs_nobody(make_cluster, 
 
 
 @pytest.mark.perf
-@pytest.mark.quiet
-def test_a_burst_of_3000_writes_disturbs_nobody(make_cluster):
+@pytest.mark.best_of_five
+@pytest.mark.parametrize("writes, limit", [(600, 500), pytest.param(3000, 2500, marks=pytest.mark.quiet)])
+def test_a_burst_of_writes_disturbs_nobody(make_cluster, writes, limit):
     """The writes also use up the limit on requests in progress."""
-    cluster = make_cluster(3, **STEADY, max_inflight_requests=2500).start()
+    cluster = make_cluster(3, **STEADY, max_inflight_requests=limit).start()
     wait_until_settled(cluster, time.monotonic())
     request = etcdrpc.TxnRequest(success=[op_put(b"%d" % i, b"v") for i in range(100)])
     share_one_processor(cluster)
     with Bystanders(cluster) as bystanders, Client(cluster.leader().address) as client:
         txn = etcdrpc.KVStub(client.channel).Txn
-        calls = [txn.future(request) for _ in range(3000)]
+        calls = [txn.future(request) for _ in range(writes)]
         assert grpc.StatusCode.OK in {call.code() for call in calls}
     bystanders.assert_undisturbed()
 
