@@ -29,8 +29,8 @@ constexpr auto kExhaustedPause = std::chrono::milliseconds(100);
 
 // How long a client may take to show its protocol, and then for the rest of a TLS handshake.
 constexpr auto kSilenceMax = std::chrono::seconds(10);
-// At a port of gRPC and HTTP/1, a client may wait so long before its first byte, as connection pools
-// and browsers do. An idle HTTP/1 connection lasts no longer.
+// At a port that serves both gRPC and HTTP/1, a client may wait this long before its first byte, as
+// connection pools and browsers do. This matches HTTP/1's idle timeout.
 constexpr auto kUnusedMax = std::chrono::seconds(60);
 // After so long, it may have to give its descriptor to another client.
 constexpr auto kSilenceWhenFull = std::chrono::seconds(2);
@@ -172,8 +172,8 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     End();
   }
 
-  // A guess at the protocol may be wrong, so it is put off. But only the servers close idle
-  // connections for lack of memory.
+  // Puts off the guess at the protocol, which may be wrong, unless memory is short. The HTTP/2
+  // server soon closes a connection that stays silent.
   bool MayStayUnused() const {
     return acceptor_->expects_grpc_ && acceptor_->take_http1_ && !acceptor_->room_.is_full() &&
            rpc::EventLoop::Clock::now() - since_ < kUnusedMax;

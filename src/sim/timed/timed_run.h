@@ -1,7 +1,6 @@
 // Simulates how fast a cluster is. The machines are those of every other run, but the work of their
-// members takes no random time:
-// each member has one processor and one disk,
-// which are busy for as long as the scenario's costs say. Links have a delay, and no other limit.
+// members takes no random time: each member has one processor and one disk, which are busy for as
+// long as the scenario's costs say. Links have a delay, and no other limit.
 #pragma once
 
 #include <vector>
