@@ -26,6 +26,7 @@ def post(path, body):
 
 GATEWAY_WATCH = post("/v3/watch", {"create_request": {"key": b64(b"watched")}})
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
+PROBE = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
 REST_WATCH = b"GET /v1/watch?key=watched HTTP/1.1\r\nHost: localhost\r\n\r\n"
 
 
@@ -90,7 +91,7 @@ def test_a_thousand_requests_at_once_wait(make_cluster, connect):
     assert node.client.prefix(b"", count_only=True).count == 500
 
 
-@pytest.mark.parametrize("greeting", [b"GET /healthz HTTP/1.1\r\n\r\n", PREFACE], ids=("HTTP/1", "HTTP/2"))
+@pytest.mark.parametrize("greeting", [PROBE, PREFACE], ids=("HTTP/1", "HTTP/2"))
 def test_idle_connections_give_way_to_probes_when_descriptors_run_out(make_cluster, greeting):
     (node,) = make_cluster(1).nodes
     node.process = spawn(["prlimit", "--nofile=1024", *node.command()], node.log_path)
@@ -108,7 +109,7 @@ def test_idle_connections_give_way_to_probes_when_descriptors_run_out(make_clust
 def test_a_connection_may_be_opened_long_before_its_first_request(node, connect):
     http1, http2 = connect(node, b""), connect(node, b"")
     assert select.select([http1, http2], [], [], 11)[0] == [], "the server has guessed the protocol"
-    http1.sendall(b"GET /healthz HTTP/1.1\r\n\r\n")
+    http1.sendall(PROBE)
     assert read_to(http1, b"\r\n").startswith(b"HTTP/1.1 200")
     http2.sendall(PREFACE)
     settings_acknowledged = b"\0\0\0\4\1\0\0\0\0"
