@@ -12,6 +12,7 @@
 #include "store/engine/directory_lock.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
+#include "store/engine/merge_readahead.h"
 #include "store/files/open_database.h"
 #include "wal/hooked_fs.h"
 #include "wal/keys.h"
@@ -58,6 +59,27 @@ TEST(Engine, BootstrapMakesWhatOpenOpens) {
   std::string value;
   ASSERT_TRUE((*engine)->db()->Get({}, (*engine)->raft_meta(), "some", &value).ok());
   EXPECT_EQ(value, "record");
+}
+
+TEST(Engine, MergesHaveNoReadBuffersWhileMemoryIsShort) {
+  TempDir dir;
+  store::EngineOptions options = TestOptions(dir.Sub("db"));
+  options.scan_buffers_bytes = 3 << 20;
+  ASSERT_TRUE(BootstrapNode(options.path).ok());
+  const auto engine = Engine::Open(options);
+  ASSERT_TRUE(engine.ok()) << engine.status();
+  const auto reads_ahead = [&] {
+    return (*engine)->db()->GetDBOptions().compaction_readahead_size > 0;
+  };
+  const auto resize = [&](uint64_t buffers_bytes) {
+    (*engine)->ResizeCaches(options.block_cache_bytes, buffers_bytes);
+    EXPECT_TRUE(store::FitMergeReadahead(engine->get()).ok());
+  };
+  EXPECT_NE(reads_ahead(), store::kMergesBufferTheirInput);
+  resize(store::kScanBuffersBytes);
+  EXPECT_TRUE(reads_ahead());
+  resize(options.scan_buffers_bytes);
+  EXPECT_NE(reads_ahead(), store::kMergesBufferTheirInput);
 }
 
 TEST(Engine, BootstrapRefusesWhateverIsThere) {

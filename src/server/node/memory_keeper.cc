@@ -6,6 +6,7 @@
 #include "common/log.h"
 #include "server/api/admission/state_growth.h"
 #include "server/process/memory_limit.h"
+#include "store/engine/merge_readahead.h"
 
 namespace raftkv::server {
 
@@ -72,8 +73,11 @@ void MemoryKeeper::CarryOut(const MemoryPlan& plan) {
   engine_->ResizeCaches(plan.block_cache_bytes, budget_->ForBuffer(store::kScanBuffersBytes));
   has_resized_ = true;
   resizer_.Post([this, plan] {
-    const Status resized = engine_->ResizeMemtables(plan.memtable_bytes, plan.log_memtable_bytes);
-    if (!resized.ok()) LogWarning("{}", resized.message());
+    for (const Status& resized :
+         {store::FitMergeReadahead(engine_),
+          engine_->ResizeMemtables(plan.memtable_bytes, plan.log_memtable_bytes)}) {
+      if (!resized.ok()) LogWarning("{}", resized.message());
+    }
   });
 }
 

@@ -9,6 +9,7 @@
 
 #include "store/engine/kv_prefix.h"
 #include "store/engine/long_key_blocks.h"
+#include "store/engine/merge_readahead.h"
 #include "store/engine/table_cuts.h"
 #include "store/engine/write_room.h"
 #include "store/files/wal_file_system.h"
@@ -83,9 +84,7 @@ void SetResources(const EngineOptions& options, rocksdb::DBOptions* db) {
   db->table_cache_numshardbits = options.open_tables_max > 64 ? 2 : 0;
   // Write tables out as they are made, not in one burst that would delay the log's syncs.
   db->bytes_per_sync = 1 << 20;
-  // Compactions read in large pieces; the default of 7.8 is to read block by block. A merge of level
-  // 0 has twenty such buffers.
-  db->compaction_readahead_size = 512 << 10;
+  db->compaction_readahead_size = MergeReadaheadBytes(options.scan_buffers_bytes);
   // Whoever lets go of a family that was replaced last, a reader perhaps, does not delete its files
   // itself: a background thread does.
   db->avoid_unnecessary_blocking_io = true;
