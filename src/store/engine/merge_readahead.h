@@ -18,12 +18,13 @@ namespace raftkv::store {
 
 inline constexpr bool kMergesBufferTheirInput = ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR < 805;
 
-// `scan_buffers_bytes` is as in EngineOptions, where a memory limit lowers it.
+// Takes EngineOptions::scan_buffers_bytes, which is below its default only if memory is short.
 constexpr size_t MergeReadaheadBytes(uint64_t scan_buffers_bytes) {
   return kMergesBufferTheirInput && scan_buffers_bytes < kScanBuffersBytes ? 0 : 512 << 10;
 }
 
-// Call this after Engine::ResizeCaches. It may wait for a write, and does not affect running merges.
+// Call this after Engine::ResizeCaches. A change blocks all writes while RocksDB saves its options,
+// and does not affect running merges.
 inline Status FitMergeReadahead(Engine* engine) {
   const size_t bytes = MergeReadaheadBytes(engine->scan_buffers_bytes());
   if (engine->db()->GetDBOptions().compaction_readahead_size == bytes) return Status::Ok();
