@@ -19,6 +19,7 @@ namespace raftkv::store {
 inline constexpr bool kMergesBufferTheirInput = ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR < 805;
 
 // Takes EngineOptions::scan_buffers_bytes, which is below its default only if memory is short.
+// The usual size is modest, because a merge of level 0 has about twenty buffers.
 constexpr size_t MergeReadaheadBytes(uint64_t scan_buffers_bytes) {
   return kMergesBufferTheirInput && scan_buffers_bytes < kScanBuffersBytes ? 0 : 512 << 10;
 }
