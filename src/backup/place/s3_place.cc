@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <pugixml.hpp>
 #include <set>
@@ -30,10 +31,42 @@ StoredFile ListedFile(std::string name, const pugi::xml_node& object) {
           .modified_ms = has_time ? absl::ToUnixMillis(modified) : 0};
 }
 
+// Learns from a store's listings whether it sorts them by name. Amazon's directory buckets don't, nor
+// does Storj, which sorts by encrypted names. Thread-safe.
+class ListingOrder {
+ public:
+  // So many names are not in order by chance.
+  static constexpr size_t kNamesForTrust = 32;
+
+  // Holds how far one listing has come.
+  struct Progress {
+    std::string last;
+    size_t ascending = 0;
+  };
+
+  // Amazon reserves these endings for directory buckets and their access points.
+  explicit ListingOrder(const std::string& bucket)
+      : is_distrusted_(bucket.ends_with("--x-s3") || bucket.ends_with("--xa-s3")) {}
+
+  bool is_sorted() const { return has_looked_sorted_ && !is_distrusted_; }
+  bool is_distrusted() const { return is_distrusted_; }
+
+  void Distrust() { is_distrusted_ = true; }
+  void See(const std::string& name, Progress* progress) {
+    if (name < progress->last) Distrust();
+    if (name > progress->last && ++progress->ascending >= kNamesForTrust) has_looked_sorted_ = true;
+    progress->last = name;
+  }
+
+ private:
+  std::atomic<bool> has_looked_sorted_ = false;
+  std::atomic<bool> is_distrusted_;
+};
+
 class S3Place final : public Place {
  public:
   S3Place(std::string name, std::shared_ptr<S3Bucket> bucket)
-      : name_(std::move(name)), bucket_(std::move(bucket)) {}
+      : name_(std::move(name)), bucket_(std::move(bucket)), order_(bucket_->address().bucket) {}
 
   std::string name() const override { return name_; }
 
@@ -147,22 +180,46 @@ class S3Place final : public Place {
             .root = "ListBucketResult"};
   }
 
+  // Only a sorted listing may begin late or end early. What the pages show of the order can make it
+  // begin again, at most twice, because trust is won once and lost for good.
   StatusOr<std::vector<StoredFile>> ListFiles(const std::string& folder, const std::string& after,
                                               size_t count) {
     RAFTKV_RETURN_IF_ERROR(CheckPlaceFolder(folder));
     const std::string prefix = PrefixOf(folder);
     S3Request request = ListRequest(prefix);
-    if (!after.empty()) request.query["start-after"] = prefix + after;
-    if (count != SIZE_MAX) request.query["max-keys"] = std::to_string(count);
+    const bool skips = !after.empty() && order_.is_sorted();
+    if (skips) request.query["start-after"] = prefix + after;
+    const bool is_short = count != SIZE_MAX && !order_.is_distrusted();
+    if (is_short) {
+      request.query["max-keys"] = std::to_string(std::max(count, ListingOrder::kNamesForTrust));
+    }
     std::map<std::string, StoredFile> by_name;
+    ListingOrder::Progress progress;
+    bool begins_again = false;
     const auto take = [&](const pugi::xml_node& page) {
       for (const pugi::xml_node& object : page.children("Contents")) {
         const std::string file = Below(prefix, object.child_value("Key"));
-        if (file > after && IsPlaceName(file)) by_name[file] = ListedFile(file, object);
+        if (!IsPlaceName(file)) continue;
+        order_.See(file, &progress);
+        if (file > after) by_name[file] = ListedFile(file, object);
       }
+      const bool has_more = page.child("IsTruncated").text().as_bool();
+      const bool could_skip = !skips && order_.is_sorted() && progress.last < after;
+      begins_again =
+          order_.is_distrusted() ? skips || (is_short && has_more) : could_skip && has_more;
     };
-    RAFTKV_RETURN_IF_ERROR(
-        ForEachPage(request, kObjectMarkers, take, [&] { return by_name.size() >= count; }));
+    const Status status = ForEachPage(request, kObjectMarkers, take, [&] {
+      return begins_again || (order_.is_sorted() && by_name.size() >= count);
+    });
+    if (skips && status.code() == Code::kIoError) {
+      // The refusal is about start-after if the store lists without it.
+      request.query.erase("start-after");
+      RAFTKV_RETURN_IF_ERROR(bucket_->Call(request).status());
+      order_.Distrust();
+      begins_again = true;
+    }
+    if (begins_again) return ListFiles(folder, after, count);
+    RAFTKV_RETURN_IF_ERROR(status);
     std::vector<StoredFile> files;
     files.reserve(by_name.size());
     for (auto& named : by_name) files.push_back(std::move(named.second));
@@ -244,6 +301,7 @@ class S3Place final : public Place {
 
   const std::string name_;
   const std::shared_ptr<S3Bucket> bucket_;
+  ListingOrder order_;
 };
 
 }  // namespace
