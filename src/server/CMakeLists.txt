@@ -6,8 +6,8 @@ raftkv_library(raftkv_server_flags
   SOURCES config/auth_flags.cc config/cluster_flags.cc config/config_file.cc config/default_urls.cc
           config/environment.cc config/etcd_flags.cc config/etcd_yaml.cc config/log_flags.cc
           config/memory_defaults.cc config/options.cc config/plain_lines.cc config/settings.cc config/tls_flags.cc
-          config/recovery_flags.cc config/toml_file.cc config/flag_topics.cc
-  DEPENDS raftkv_cli raftkv_common CLI11::CLI11 nlohmann_json::nlohmann_json ${TOML} PkgConfig::YAML)
+          config/recovery_flags.cc config/toml_file.cc config/flag_topics.cc config/stray_spaces.cc
+  DEPENDS raftkv_cli raftkv_common raftkv_places CLI11::CLI11 nlohmann_json::nlohmann_json ${TOML} PkgConfig::YAML)
 target_compile_options(raftkv_server_flags PRIVATE ${RAFTKV_COLD_CODE})
 target_compile_definitions(raftkv_server_flags PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 

@@ -6,6 +6,7 @@
 #include <fstream>
 #include <utility>
 
+#include "backup/place/settings.h"
 #include "common/formats/saved_text.h"
 #include "server/config/etcd_yaml.h"
 #include "server/config/toml_file.h"
@@ -25,17 +26,7 @@ bool IsYaml(const std::string& text) {
   return false;
 }
 
-}  // namespace
-
-StatusOr<Settings> ReadConfigText(std::string text, const KnownFlags& flags) {
-  text = NormalizeText(std::move(text));
-  if (text.find('\0') != std::string::npos) {
-    return InvalidArgument("it is not a text file; save it as UTF-8");
-  }
-  return IsYaml(text) ? ReadEtcdYaml(text, flags) : ReadToml(text, flags);
-}
-
-StatusOr<Settings> ReadConfigFile(const std::string& path, const KnownFlags& flags) {
+StatusOr<std::string> LoadConfigFile(const std::string& path) {
   constexpr std::streamsize kBytesMax = 1 << 20;
   std::ifstream file(path, std::ios::binary);
   std::string text(kBytesMax, '\0');
@@ -45,7 +36,28 @@ StatusOr<Settings> ReadConfigFile(const std::string& path, const KnownFlags& fla
   }
   if (!file.eof()) return InvalidArgument(path + " has 1 MiB or more, so it is no config file");
   text.resize(static_cast<size_t>(file.gcount()));
-  StatusOr<Settings> settings = ReadConfigText(std::move(text), flags);
+  return text;
+}
+
+}  // namespace
+
+StatusOr<Settings> ReadConfigText(std::string text, const KnownFlags& flags, StraySpaces spaces) {
+  text = NormalizeText(std::move(text));
+  if (text.find('\0') != std::string::npos) {
+    return InvalidArgument("it is not a text file; save it as UTF-8");
+  }
+  if (spaces == StraySpaces::kIgnored) {
+    text = WithoutStraySpaces(text, IsYaml(backup::WithoutInvisibles(text)));
+  }
+  return IsYaml(text) ? ReadEtcdYaml(text, flags) : ReadToml(text, flags);
+}
+
+StatusOr<Settings> ConfigFiles::Read(const std::string& path, const KnownFlags& flags,
+                                     StraySpaces spaces) {
+  if (!texts_.contains(path)) texts_.emplace(path, LoadConfigFile(path));
+  const StatusOr<std::string>& text = texts_.at(path);
+  if (!text.ok()) return text.status();
+  StatusOr<Settings> settings = ReadConfigText(*text, flags, spaces);
   if (!settings.ok()) return InvalidArgument(path + ": " + settings.status().message());
   if (settings->all.empty())
     settings->warnings.emplace_back("it sets nothing, so the defaults apply");

@@ -21,17 +21,22 @@ std::string FlagOf(std::string_view variable) {
 }  // namespace
 
 Environment ReadEnvironment(const KnownFlags& flags, const Settings& command_line,
-                            const char* const* variables) {
+                            const char* const* variables, StraySpaces spaces) {
+  const auto read = [spaces](std::string_view written) {
+    const std::string text(written);
+    return spaces == StraySpaces::kIgnored ? TrimStraySpaces(text) : text;
+  };
   std::map<std::string, std::string> values;  // by variable
   for (; variables != nullptr && *variables != nullptr; ++variables) {
     std::string_view variable(*variables);
     // A file of variables that was saved on Windows leaves it there.
     if (variable.ends_with('\r')) variable.remove_suffix(1);
     const size_t equals = variable.find('=');
-    if (!variable.starts_with(kPrefix) || equals == std::string_view::npos) continue;
-    if (equals + 1 < variable.size()) {
-      values.emplace(variable.substr(0, equals), variable.substr(equals + 1));
-    }
+    if (equals == std::string_view::npos) continue;
+    const std::string name = read(variable.substr(0, equals));
+    if (!name.starts_with(kPrefix)) continue;
+    const std::string value = read(variable.substr(equals + 1));
+    if (!value.empty()) values.emplace(name, value);
   }
   const bool has_config =
       values.contains("ETCD_CONFIG_FILE") || command_line.Find(kConfigFile) != nullptr;

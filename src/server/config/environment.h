@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "server/config/settings.h"
+#include "server/config/stray_spaces.h"
 
 namespace raftkv::server {
 
@@ -18,6 +19,6 @@ struct Environment {
 // null means none. A flag in `command_line` overrides its variable. As in etcd, empty variables are
 // ignored. If there is a config file, all variables except ETCD_CONFIG_FILE are ignored.
 Environment ReadEnvironment(const KnownFlags& flags, const Settings& command_line,
-                            const char* const* variables);
+                            const char* const* variables, StraySpaces spaces);
 
 }  // namespace raftkv::server
