@@ -12,7 +12,7 @@ raftkv_test(server_auth_test
   SOURCES auth/tokens_test.cc auth/jwt_test.cc auth/logins_test.cc auth/recent_logins_test.cc auth/audit_log_test.cc auth/auth_flags_test.cc auth/exposure_test.cc auth/gate_test.cc
           auth/field_checks_test.cc config/config_file_test.cc config/srv_discovery_test.cc
           activity/activity_tables_test.cc activity/event_journal_test.cc
-          config/stray_spaces_test.cc
+          config/retention_test.cc config/stray_spaces_test.cc
   DEPENDS raftkv_server wal_testing)
 raftkv_test(admission_test
   SOURCES admission/call_memory_test.cc memory_limit_test.cc

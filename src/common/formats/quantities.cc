@@ -34,7 +34,11 @@ bool IsPlainNumber(const std::string& text) {
 }
 
 std::string NoDuration(const std::string& text) {
-  return "'" + text + "' is no duration; write it like 5s, 500ms or 1m30s";
+  // Whoever wrote 1M for a month must not be led to write 1m.
+  const bool may_be_long =
+      text.find_first_of("MdDwWyY") != std::string::npos || text.find("mo") != std::string::npos;
+  return "'" + text + "' is no duration; write it like 5s, 500ms or 1m30s" +
+         (may_be_long ? " (m means minutes; 31 days are 744h)" : "");
 }
 
 }  // namespace

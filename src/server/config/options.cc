@@ -485,6 +485,7 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
     return InvalidArgument(
         "--memory-limit-bytes is in bytes, and too small for a node; 256 MiB are 268435456");
   }
+  ResolveRetention(settings, &parsed);
   FitDefaultsToMemory(memory_limit_bytes, app, &parsed);
   options.follows_system_memory = follows_system_memory;
   options.threads = ThreadCounts::Within(options.processors != 0 ? options.processors : processors,

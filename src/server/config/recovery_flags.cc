@@ -1,8 +1,12 @@
 #include "server/config/recovery_flags.h"
 
+#include <absl/strings/ascii.h>
+
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "backup/place/place_flags.h"
 #include "common/formats/moment.h"
@@ -24,6 +28,29 @@ void AddSpan(CLI::App* app, const char* name, uint64_t* ms, const char* by_defau
   app->add_option(name, *ms, description)
       ->transform(CLI::Validator(to_ms, "DURATION"))
       ->default_str(by_default);
+}
+
+struct SpanTerm {
+  std::string number;
+  std::string unit;
+
+  bool HasUnit(const char* one) const { return ParseSpanMs("1" + unit) == ParseSpanMs(one); }
+};
+
+// Splits a text that ParseSpanMs accepts. Its first number may be the word "a".
+std::vector<SpanTerm> TermsOfSpan(const std::string& text) {
+  std::vector<SpanTerm> terms;
+  for (auto at = text.begin(); at != text.end();) {
+    const auto end =
+        std::find_if(std::find_if(at, text.end(), absl::ascii_isalpha), text.end(),
+                     [](char c) { return !absl::ascii_isalpha(c) && !absl::ascii_isspace(c); });
+    std::string term(at, end);
+    absl::StripAsciiWhitespace(&term);
+    const auto unit = std::find_if_not(term.rbegin(), term.rend(), absl::ascii_isalpha).base();
+    terms.push_back({{term.begin(), unit}, {unit, term.end()}});
+    at = end;
+  }
+  return terms;
 }
 
 // Members start at different times, so the moment must not depend on the present.
@@ -63,6 +90,31 @@ Status CheckRestoreFlags(const ServerOptions& options) {
     return InvalidArgument("--restore-to and --restore-history need --restore-if-empty");
   }
   return Status::Ok();
+}
+
+void ResolveRetention(const Settings& settings, ParsedOptions* parsed) {
+  constexpr int64_t kMonthDays = 31;
+  constexpr int64_t kLongestMs = int64_t{250} * 365 * 24 * 3600 * 1000;  // as in ParseSpanMs
+  const Setting* const setting = settings.Find("backup-retention");
+  if (setting == nullptr) return;
+  const std::vector<SpanTerm> terms = TermsOfSpan(setting->value);
+  bool has_months = false;
+  int64_t ms = 0;
+  for (size_t i = 0; i < terms.size(); ++i) {
+    const bool is_like_clock = (i > 0 && terms[i - 1].HasUnit("1h")) ||
+                               (i + 1 < terms.size() && terms[i + 1].HasUnit("1s"));
+    const auto& [number, unit] = terms[i];
+    const bool is_months = unit == "M" && !is_like_clock;
+    has_months = has_months || is_months;
+    const int64_t term_ms = is_months ? kMonthDays * ParseSpanMs(number + "d").value_or(0)
+                                      : ParseSpanMs(number + unit).value_or(0);
+    ms = std::min(ms + term_ms, kLongestMs);
+  }
+  if (!has_months) return;
+  parsed->options.backup.retention_ms = static_cast<uint64_t>(ms);
+  parsed->warnings.push_back("--backup-retention=" + setting->value +
+                             ": M may mean minutes or months, and is taken as months of 31 days, "
+                             "which deletes less; write 31d for a month, or 1min for a minute");
 }
 
 void DefineRecoveryFlags(CLI::App* app, ServerOptions* options) {
