@@ -106,7 +106,7 @@ test-mutations: ## Check that the simulator finds every planted bug
 .PHONY: test-upgrades
 test-upgrades: build ## Compile every release, and upgrade a cluster under load from each (make test-e2e takes two)
 	@scripts/install-deps --e2e
-	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_etcd_snapshots'
+	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_etcd_snapshots|e2e_backup_owner'
 
 .PHONY: test-loops
 test-loops: ## make test and test-e2e, with four event loops for clients in the journeys too [ONLY=...]
@@ -172,7 +172,7 @@ sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	  run() { hours=$$(awk "BEGIN { print $(or $(HOURS),1) * $$1 }"); shift; \
 	    build/release/bin/raftkv-sim --hours "$$hours" --jobs 0 --keep-going "$$@" || status=$$?; }; \
 	  run 1/8 --bad-days --sick-members --filling-disks --with lost-tail membership; \
-	  run 1/8 --bad-days; run 1/2 --shrink; run 1/8 --sick-members; run 1/8 --filling-disks; \
+	  run 1/8 --bad-days; run 1/8 --old-copies; run 3/8 --shrink; run 1/8 --sick-members; run 1/8 --filling-disks; \
 	  exit $$status
 
 bench: ## Install etcd's server (not started) to measure against, and build

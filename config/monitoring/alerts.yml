@@ -167,3 +167,22 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} meets nodes that hold another history. Run raftkvctl doctor, and choose which data to keep."
+
+      - alert: RaftkvRolledBack
+        expr: raftkv_rollback_detected > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has found that members came back from old copies of their data. Run raftkvctl doctor."
+
+      - alert: RaftkvRestoredAutomatically
+        expr: raftkv_restored_automatically > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has restored its data from the backup, so the last writes may be missing. Run raftkvctl doctor."
+
+      - alert: RaftkvBackupHasForeignWriter
+        expr: raftkv_backup_foreign_writers > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A copy of the cluster of {{ $labels.instance }} has written to its backup storage. Run raftkvctl doctor."

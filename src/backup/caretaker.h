@@ -36,8 +36,10 @@ class Caretaker {
   // `series` must be the one that the caller's Shipper writes.
   StatusOr<ReadBackResult> Check(const std::string& series, bool has_new_copy, int64_t now_ms);
   StatusOr<std::vector<ForeignSeries>> LookAtOthers();
+  const std::vector<Series>& others() const { return others_; }
   // Deletes no data unless Check has found the newest moment whole. For `seen`, see Retention.
   Status Delete(const std::set<std::string>& seen);
+  void SetRetention(uint64_t ms) { options_.retention_ms = ms; }
   // After a fault of a file, the next Check reads those files again.
   Status Merge();
   Status CheckOlder() { return read_back_.CheckOlder(own_, now_ms_); }
@@ -45,7 +47,7 @@ class Caretaker {
  private:
   Status DeleteNeedless();
 
-  const CaretakerOptions options_;
+  CaretakerOptions options_;
   Place* const place_;
   const OnBytesRead on_read_;
   ReadBack read_back_;

@@ -197,6 +197,12 @@ int64_t Series::LastTimeMs() const {
                    copies.empty() ? 0 : MomentOf(copies.back()).time_ms});
 }
 
+bool Series::Supersedes(const Series& other) const {
+  const auto seen = label.known.find(other.name);
+  return seen != label.known.end() && seen->second == other.mark_name.number &&
+         !other.label.known.contains(name);
+}
+
 Index Series::end() const {
   return std::max(latest ? latest->last_file.last : Index(),
                   changes.empty() ? Index() : changes.back().last);
@@ -253,6 +259,36 @@ StatusOr<Series> ReadMarks(Place* place, const std::string& name) {
   // A history gets its id only when no member writes format 1 any more.
   if (series.id().none()) RAFTKV_RETURN_IF_ERROR(TakeLatestOfFormat1(place, &series));
   return series;
+}
+
+StatusOr<std::vector<Series>> ReadAllMarks(Place* place, ClusterId cluster) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> folders, place->Folders());
+  std::vector<Series> all;
+  for (const std::string& folder : folders) {
+    const std::optional<SeriesName> name = ParseSeriesName(folder);
+    if (!name || name->cluster != cluster) continue;
+    RAFTKV_ASSIGN_OR_RETURN(all.emplace_back(), ReadMarks(place, folder));
+  }
+  return all;
+}
+
+StatusOr<std::vector<Series>> ReadAllEnds(Place* place, ClusterId cluster) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> folders, place->Folders());
+  std::vector<Series> all;
+  for (const std::string& folder : folders) {
+    const std::optional<SeriesName> name = ParseSeriesName(folder);
+    if (!name) continue;
+    StatusOr<Series> series = ReadMarks(place, folder);
+    const Code code = series.status().code();
+    if (name->cluster != cluster && (code == Code::kPermissionDenied || code == Code::kIoError))
+      continue;
+    RAFTKV_RETURN_IF_ERROR(series.status());
+    if (name->cluster == cluster && series->latest) {
+      RAFTKV_ASSIGN_OR_RETURN(series->changes, ListChanges(place, folder, series->end()));
+    }
+    all.push_back(*std::move(series));
+  }
+  return all;
 }
 
 StatusOr<Series> ReadOutline(Place* place, const std::string& name) {
@@ -320,6 +356,12 @@ StatusOr<std::vector<Series>> ReadCatalog(Place* place, const std::string& prefi
                       "; name the place that raftkvd has as --backup-to");
   }
   std::ranges::stable_sort(catalog, {}, &Series::LastTimeMs);
+  // A wrong clock must not put a series before one that it has replaced.
+  for (auto later = catalog.begin(); later != catalog.end(); ++later) {
+    const auto successor = std::find_if(
+        catalog.begin(), later, [&](const Series& each) { return each.Supersedes(*later); });
+    std::rotate(successor, later, later + 1);
+  }
   return catalog;
 }
 

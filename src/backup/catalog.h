@@ -1,6 +1,7 @@
 // Finds out what a place holds, from the names of its files and the newest marks.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -58,8 +59,14 @@ struct Series {
   bool is_locked() const;
   // Returns the latest time of day at which it is known to have been written.
   int64_t LastTimeMs() const;
+  // Returns whether `other` has not been written since the owner of this series first saw it.
+  bool Supersedes(const Series& other) const;
   // Returns the last entry that the series should have.
   Index end() const;
+  // Returns the last entry that the newest mark covers.
+  Index committed() const {
+    return std::max(mark_name.index, latest ? latest->last_file.last : Index());
+  }
   // Returns the last entry that its files of changes lead to from the state at `index`.
   Index Reach(Index index) const;
   // Returns the file that is missing after `index`, which must be before end(). In truth it may have
@@ -73,6 +80,11 @@ Status ErrMissingAfter(const Place& place, const Series& series, Index index);
 
 // Reads only what the newest mark says.
 StatusOr<Series> ReadMarks(Place* place, const std::string& name);
+// Does that for all series of one cluster id.
+StatusOr<std::vector<Series>> ReadAllMarks(Place* place, ClusterId cluster);
+// Also lists their changes after the newest mark, and adds the marks of the other series that this
+// cluster is permitted to read.
+StatusOr<std::vector<Series>> ReadAllEnds(Place* place, ClusterId cluster);
 // Also lists the files of the series. A writer may be at work meanwhile.
 StatusOr<Series> ReadSeries(Place* place, const std::string& name);
 // Works like ReadSeries, but lists the many files of changes only if `latest` can't be used.

@@ -127,6 +127,39 @@ bool ConsumeLatest(std::string_view* in, Latest* latest) {
   return is_valid;
 }
 
+void AppendOwnership(std::string* out, const Label& label) {
+  AppendTexts(out, label.owner);
+  AppendTexts(out, label.inherited);
+  AppendVarint(out, label.known.size());
+  for (const auto& [series, number] : label.known) {
+    AppendLengthPrefixed(out, series);
+    AppendVarint(out, number);
+  }
+  AppendLengthPrefixed(out, label.lineage.Encode());
+  AppendVarint(out, label.retention_ms);
+  out->push_back(static_cast<char>(label.is_accepted));
+}
+
+bool ConsumeOwnership(std::string_view* in, Label* label) {
+  uint64_t count = 0;
+  std::string_view bytes;
+  if (!ConsumeTexts(in, &label->owner) || !ConsumeTexts(in, &label->inherited) ||
+      !ConsumeVarint(in, &count))
+    return false;
+  for (; count > 0; --count) {
+    if (!ConsumeLengthPrefixed(in, &bytes) || !ConsumeVarint(in, &label->known[std::string(bytes)]))
+      return false;
+  }
+  if (!ConsumeLengthPrefixed(in, &bytes)) return false;
+  const std::optional<raft::Lineage> lineage = raft::Lineage::Decode(bytes);
+  label->lineage = lineage.value_or(raft::Lineage());
+  uint8_t is_accepted = 0;
+  if (!lineage || !ConsumeVarint(in, &label->retention_ms) || !ConsumeByte(in, &is_accepted))
+    return false;
+  label->is_accepted = is_accepted != 0;
+  return true;
+}
+
 // Applying an entry that can't be decoded would end the process.
 Status CheckApplicable(const Entry& entry) {
   const bool is_known =
@@ -278,6 +311,7 @@ std::string EncodeMark(const Mark& mark) {
   AppendTexts(&body, mark.label.diverged_from);
   AppendLengthPrefixed(&body, mark.label.key_id.value_or(""));
   AppendVarint(&body, static_cast<uint64_t>(mark.label.lost_ms));
+  AppendOwnership(&body, mark.label);
   return SealFile(kMarkMagic, body, /*is_compressed=*/false);
 }
 
@@ -296,6 +330,7 @@ StatusOr<Mark> DecodeMark(std::string_view bytes) {
   }
   RAFTKV_ASSIGN_OR_RETURN(mark.label.history, DecodeClusterHistory(history));
   mark.label.key_id = key_id;
+  if (!in.empty() && !ConsumeOwnership(&in, &mark.label)) return Malformed();
   // Later versions may append fields.
   return mark;
 }

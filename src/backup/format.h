@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -22,6 +23,7 @@
 #include "common/membership.h"
 #include "common/status.h"
 #include "common/types.h"
+#include "raft/lineage.h"
 #include "store/records/calendar.h"
 
 namespace raftkv::backup {
@@ -107,6 +109,17 @@ struct Label {
   std::optional<std::string> key_id;  // see Place::key_id
   // When the cluster found its earlier backup gone from the place; 0 once an operator has accepted it.
   int64_t lost_ms = 0;
+
+  // The marks of older versions lack the rest.
+  std::set<std::string> owner = {};  // see Site::addresses
+  std::set<std::string> inherited =
+      {};  // other series of the same owner, also from its former addresses
+  // Related series that are not of this log, each with the number of its newest mark when the owner
+  // first saw it. Without any clock, that shows which of two came later.
+  std::map<std::string, uint64_t> known = {};
+  raft::Lineage lineage = {};
+  uint64_t retention_ms = 0;
+  bool is_accepted = false;  // an operator has accepted the rollback that began the history
 
   bool operator==(const Label&) const = default;
 };

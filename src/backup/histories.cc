@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/ownership.h"
 #include "common/formats/moment.h"
+#include "common/mutation.h"
 #include "store/records/calendar_notes.h"
 
 namespace raftkv::backup {
@@ -42,12 +44,6 @@ bool HasAncestor(const Series& series, HistoryId id, ClusterId cluster) {
 ptrdiff_t BranchesWithinCluster(const Series& series) {
   return std::ranges::count(series.label.history.ancestors, series.cluster,
                             &HistoryBranch::cluster);
-}
-
-StatusOr<std::vector<Series>> ReadOutlines(Place* place) {
-  RAFTKV_ASSIGN_OR_RETURN(std::vector<Series> all, ReadOtherOutlines(place, /*own=*/""));
-  std::erase_if(all, [](const Series& series) { return !series.HasOrHadCopy(); });
-  return all;
 }
 
 }  // namespace
@@ -92,6 +88,8 @@ bool AreRelated(const Series& a, const Series& b) {
 }
 
 bool LeadsTo(const Series& earlier, const Series& later) {
+  if (AreOfOneHistory(earlier, later) && HaveOtherOwners(earlier, later)) return false;
+  if (raft::DifferAt(earlier.label.lineage, later.label.lineage, earlier.end())) return false;
   if (earlier.end() > later.end() || earlier.label.diverged_from.contains(later.name) ||
       later.label.diverged_from.contains(earlier.name) || !HaveSameFirstNote(earlier, later)) {
     return false;
@@ -118,6 +116,30 @@ bool MayBeNewer(const Series& unreadable, const Series& other) {
   return unreadable.mark_name.number == 0 && other.mark_name.number == 0 &&
          (BeganMs(unreadable) >= BeganMs(other) ||
           (unreadable.cluster == other.cluster && unreadable.end() > other.end()));
+}
+
+bool MayBeHalfCopied(const Series& series, const Series* newest) {
+  // Without a whole series beside it, one that has a full copy is restored as far as it goes.
+  if (series.HasOrHadCopy() && (series.has_label || newest == nullptr || !newest->has_label))
+    return false;
+  if (series.latest || series.is_locked() || Mutated(Mutation::kHalfBackupIgnored)) return false;
+  if (newest == nullptr) return true;
+  // A leader that dies before its first mark leaves such a series too, but the next one has seen it.
+  const Label& label = newest->label;
+  if (label.known.contains(series.name) || label.inherited.contains(series.name)) return false;
+  const bool is_stranger = !series.calendar.empty() && !HaveSameFirstNote(series, *newest) &&
+                           !HasOrHadClusterId(*newest, series.cluster);
+  return !is_stranger && (!label.owner.empty() || BeganMs(series) >= BeganMs(*newest));
+}
+
+bool WasLeftUnasked(const Series& other, const Series& own) {
+  const std::vector<HistoryBranch>& ancestors = own.label.history.ancestors;
+  if (ancestors.empty() || !ancestors.front().is_rollback || own.label.is_accepted ||
+      other.id() == own.id())
+    return false;
+  const HistoryBranch& parent = ancestors.front();
+  return other.id() == parent.id ? !LeadsTo(other, own)
+                                 : HasAncestor(other, parent.id, parent.cluster);
 }
 
 bool AreOfOneLog(const Series& a, const Series& b) {
@@ -153,7 +175,9 @@ std::string DescribeSeries(const Series& series) {
 std::string FlagToChoose(const Series& series, const std::vector<const Series*>& others) {
   const bool is_id_enough =
       !series.id().none() && std::ranges::none_of(others, [&series](const Series* other) {
-        return AreOfOneHistory(series, *other) && !AreOfOneLog(series, *other);
+        return (AreOfOneHistory(series, *other) ||
+                IsRollbackOf(other->label.history, series.id())) &&
+               !AreOfOneLog(series, *other);
       });
   return is_id_enough ? "--history " + HistoryIdText(series.id()) : "--series " + series.name;
 }
@@ -183,11 +207,12 @@ std::string ListChoices(const std::vector<const Series*>& choices) {
 StatusOr<std::vector<std::string>> FindBackupsOf(Place* place, ClusterId cluster_of_flags,
                                                  const std::vector<std::string>& peer_urls) {
   RAFTKV_RETURN_IF_ERROR(place->Prepare());
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Series> all, ReadOutlines(place));
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Series> all, ReadOtherOutlines(place, /*own=*/""));
   Series node;
   node.label.peer_urls.insert(peer_urls.begin(), peer_urls.end());
   std::vector<const Series*> found;
   for (const Series& series : all) {
+    if (!series.HasOrHadCopy() && Mutated(Mutation::kHalfBackupIgnored)) continue;
     // A series under another key shows only its cluster id. Other clusters may share the place.
     if (HasOrHadClusterId(series, cluster_of_flags) || SharePeerUrl(series, node)) {
       found.push_back(&series);
@@ -201,16 +226,24 @@ StatusOr<std::vector<std::string>> FindBackupsOf(Place* place, ClusterId cluster
 std::vector<ForeignSeries> FindForeignSeries(const Series& own, const std::vector<Series>& others) {
   std::vector<ForeignSeries> found;
   for (const Series& other : others) {
-    if (!other.HasOrHadCopy()) continue;
-    const bool has_our_address = SharePeerUrl(other, own);
-    if (other.cluster != own.cluster && !has_our_address) continue;
-    if (AreOfOneLog(other, own) || IsAncestor(other, own)) continue;
+    const bool is_of_copy =
+        (HaveIds(own, other) && !AreDifferent(own.label.history, {}, other.label.history, {}));
+    const bool has_our_address = SharePeerUrl(other, own) && !HaveOtherOwners(other, own);
+    const bool is_elsewhere =
+        is_of_copy && !has_our_address && !own.label.inherited.contains(other.name);
+    if (!other.HasOrHadCopy() && !is_elsewhere && !other.label.diverged_from.contains(own.name))
+      continue;
+    if (other.cluster != own.cluster && !SharePeerUrl(other, own)) continue;
+    const bool was_left = WasLeftUnasked(other, own);
+    if (!is_elsewhere && !was_left && (AreOfOneLog(other, own) || IsAncestor(other, own))) continue;
     // Whoever restored or recovered this cluster has chosen among what was there before.
-    const bool is_unchosen = own.label.history.ancestors.empty() || AreOfOneHistory(own, other) ||
-                             IsAncestor(own, other);
+    const bool is_unchosen = was_left || own.label.history.ancestors.empty() ||
+                             AreOfOneHistory(own, other) || IsAncestor(own, other);
+    const bool was_given_up = has_our_address && other.id() != own.id() && own.Supersedes(other);
     found.push_back({other.name, DescribeSeries(other), FlagToChoose(other, {&own}),
                      has_our_address && HasOrHadClusterId(other, own.cluster) && is_unchosen,
-                     other.is_locked() && MayLeadTo(other, own)});
+                     other.is_locked() && MayLeadTo(other, own), is_of_copy && !was_given_up,
+                     has_our_address});
   }
   return found;
 }

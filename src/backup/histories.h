@@ -30,6 +30,13 @@ bool LeadsTo(const Series& earlier, const Series& later);
 bool MayLeadTo(const Series& locked, const Series& later);
 // Returns whether a series that can't be read may hold later writes of the cluster of `other`.
 bool MayBeNewer(const Series& unreadable, const Series& other);
+// Returns whether `series` has files, but no mark, and may be newer than
+// `newest`, which may be null. That is how a backup looks while it is being copied.
+bool MayBeHalfCopied(const Series& series, const Series* newest);
+
+// Returns whether `other` has entries that `own` lacks because of a rollback which nobody has accepted.
+bool WasLeftUnasked(const Series& other, const Series& own);
+
 // Returns whether both are stretches of one log, so that a revision means the same in them.
 bool AreOfOneLog(const Series& a, const Series& b);
 // Returns the time since which the cluster of `own` has had nothing in common with `other`.
@@ -58,6 +65,8 @@ struct ForeignSeries {
   // It may hold the data that this cluster is meant to have.
   bool may_be_lost_data = false;
   bool may_be_own_past = false;  // it is locked, and nothing speaks against that
+  bool is_of_copy = false;       // it began with the same data directory, which was copied or moved
+  bool has_same_owner = false;
 };
 
 // Finds the series that have the cluster id or a peer URL of `own`, but are neither of its log nor

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "backup/histories.h"
+#include "backup/ownership.h"
 #include "backup/rebuild.h"
 #include "common/events/events.h"
 #include "common/identity.h"
@@ -52,11 +53,21 @@ int64_t NamedMs(const Series* series) {
 
 int64_t WrittenMs(const Series* series) { return series->LastTimeMs(); }
 
+// The time decides only among series of which none has replaced another.
+const Series* NewestOf(const SeriesList& some) {
+  return std::ranges::max(some, {}, [&some](const Series* series) {
+    const auto replaces = [series](const Series* other) { return other->Supersedes(*series); };
+    return std::pair(std::ranges::none_of(some, replaces), WrittenMs(series));
+  });
+}
+
 // Names and tokens repeat between clusters, so only addresses count.
 bool RanHere(const Series& series, const LostCluster& lost) {
   return std::ranges::any_of(series.label.peer_urls, [&](const std::string& url) {
     // Every single node has this address by default.
     const bool is_default = url.ends_with("//127.0.0.1:2380") || url.ends_with("//localhost:2380");
+    const std::set<std::string>& owner = series.label.owner;
+    if (!owner.empty() && !owner.contains(AddressOf(url))) return false;
     return lost.peer_urls.contains(url) && (!is_default || HasOrHadClusterId(series, lost.cluster));
   });
 }
@@ -78,7 +89,18 @@ StatusOr<SeriesList> ChosenByAddress(const std::vector<Series>& all, const LostC
   // Relatives count, because the cluster may have moved away and gone on.
   SeriesList chosen =
       WithRelatives(all, Those(all, [&](const Series& each) { return RanHere(each, lost); }));
-  if (!chosen.empty() && RanHere(*std::ranges::max(chosen, {}, WrittenMs), lost)) return chosen;
+  // But a relative that has run elsewhere while this cluster ran here is a clone, or its original.
+  std::erase_if(chosen, [&](const Series* other) {
+    const auto ran_beside = [&](const Series& own) {
+      const bool is_source =
+          IsAncestor(*other, own) && !IsRollbackOf(own.label.history, other->id());
+      return RanHere(own, lost) && own.label.known.contains(other->name) && !is_source &&
+             !own.label.inherited.contains(other->name) &&
+             !other->label.inherited.contains(own.name);
+    };
+    return !RanHere(*other, lost) && std::ranges::any_of(all, ran_beside);
+  });
+  if (!chosen.empty() && RanHere(*NewestOf(chosen), lost)) return chosen;
   // Both its addresses and its id may have changed.
   if (chosen.empty()) chosen = Those(all, std::not_fn(HasUnknownOwner));
   if (chosen.empty()) return chosen;
@@ -91,6 +113,10 @@ StatusOr<SeriesList> ChosenByAddress(const std::vector<Series>& all, const LostC
 
 // Returns why `series`, which is not chosen, may have writes that `newest` lacks, or "".
 std::string DoubtAbout(const Series& series, const Series* newest, const LostCluster& lost) {
+  if (MayBeHalfCopied(series, newest))
+    return "series " + series.name +
+           ", which has no intact mark. If it is being copied, wait for that";
+  if (newest != nullptr && newest->Supersedes(series)) return "";
   if (!series.latest || HasUnknownOwner(series)) {
     if (!series.HasOrHadCopy() && !series.is_locked()) return "";
     // Not even the cluster id in its name rules it out, because that changes with the members.
@@ -104,9 +130,9 @@ std::string DoubtAbout(const Series& series, const Series* newest, const LostClu
   if (series.HasOrHadCopy()) return "";
   const bool has_more =
       newest == nullptr
-          ? series.latest->revision > 1
+          ? series.latest->revision > 1 || RanHere(series, lost)
           : (RanHere(series, lost) || AreRelated(series, *newest)) &&
-                WrittenMs(&series) > WrittenMs(newest) &&
+                (series.Supersedes(*newest) || WrittenMs(&series) > WrittenMs(newest)) &&
                 (!newest->latest || series.latest->revision > newest->latest->revision);
   return has_more ? "series " + series.name +
                         ", which can't be restored, because its first full copy was never finished"
@@ -119,7 +145,8 @@ Status CheckNothingIsHidden(const std::vector<Series>& every, const SeriesList& 
     return Status::Ok();
   for (const Series& series : every) {
     const std::string doubt = DoubtAbout(series, newest, lost);
-    if (doubt.empty() || std::ranges::count(chosen, series.name, &Series::name) > 0) continue;
+    const bool is_chosen = std::ranges::count(chosen, series.name, &Series::name) > 0;
+    if (doubt.empty() || (is_chosen && !MayBeHalfCopied(series, newest))) continue;
     return ErrInDoubt(
         "the newest data may be in " + doubt +
         (newest == nullptr
@@ -134,7 +161,9 @@ Status CheckNothingIsHidden(const std::vector<Series>& every, const SeriesList& 
 Status CheckNotRestoredBefore(const std::vector<Series>& all, const Series& source, Index index,
                               const PastPoint& to, ClusterId cluster) {
   for (const Series& later : all) {
-    if (!IsAncestor(source, later) || WrittenMs(&later) < WrittenMs(&source) ||
+    if (!IsAncestor(source, later) ||
+        (WrittenMs(&later) < WrittenMs(&source) && !later.Supersedes(source)) ||
+        (HaveOtherOwners(source, later) && source.label.known.contains(later.name)) ||
         (!SharePeerUrl(source, later) && !HasOrHadClusterId(later, cluster)))
       continue;
     // Another moment than last time is a new wish. Older versions did not record theirs.
@@ -161,7 +190,7 @@ StatusOr<LostBackup> FindLostBackup(Place* place, const LostCluster& lost) {
   RAFTKV_ASSIGN_OR_RETURN(const SeriesList chosen, lost.history.empty()
                                                        ? ChosenByAddress(all, lost)
                                                        : ChosenByFlag(all, lost.history));
-  const Series* const newest = chosen.empty() ? nullptr : std::ranges::max(chosen, {}, WrittenMs);
+  const Series* const newest = chosen.empty() ? nullptr : NewestOf(chosen);
   RAFTKV_RETURN_IF_ERROR(CheckNothingIsHidden(every, chosen, newest, lost));
   if (newest == nullptr) {
     if (lost.to == PastPoint()) return LostBackup();

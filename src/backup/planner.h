@@ -28,6 +28,7 @@ class Planner {
 
   // Reports that a file may be missing or altered.
   void OnSuspicion() { ++events_.suspicions; }
+  void AskForPass() { ++events_.requests; }
   // Asks for a copy of a state that is not older than this call. `ticket` must grow.
   void AskForCopy(uint64_t ticket) { asked_ = ticket; }
 
@@ -61,6 +62,7 @@ class Planner {
   struct Events {
     uint64_t suspicions = 0;
     uint64_t copies = 0;
+    uint64_t requests = 0;
     uint64_t ticket = 0;  // of the last copy that was written
 
     bool operator==(const Events&) const = default;

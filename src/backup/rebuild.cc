@@ -7,6 +7,7 @@
 
 #include "backup/full_copy.h"
 #include "backup/histories.h"
+#include "backup/ownership.h"
 #include "backup/survey.h"
 #include "common/formats/moment.h"
 #include "replay/replay.h"
@@ -70,6 +71,8 @@ Status ErrNotHeld(Place* place, const std::vector<Series>& catalog, const Target
 // Returns whether `older` was still written at the first moment that `newer` holds.
 bool RanBeside(const Series& older, const Series& newer) {
   if (!older.latest || newer.copies.empty()) return false;
+  // Another owner may only be idle, and have written no mark since.
+  if (newer.Supersedes(older) && !HaveOtherOwners(older, newer)) return false;
   int64_t first_ms = newer.MomentOf(newer.copies.front()).time_ms;
   // The first copy after a restore or a recovery may bear the time of the parent's last command.
   if (!newer.label.history.ancestors.empty())
@@ -77,8 +80,25 @@ bool RanBeside(const Series& older, const Series& newer) {
   return older.latest->time_ms() > first_ms;
 }
 
+// Older versions went on with their series at any address, so a move needed no command. That still
+// holds for a series of theirs which had fallen silent before the node started elsewhere.
+bool HasMovedSinceOlderVersion(const Series& older, Series newer) {
+  if (!older.label.owner.empty() || !older.latest || older.cluster != newer.cluster ||
+      SharePeerUrl(older, newer))
+    return false;
+  return newer.label.diverged_from.erase(older.name) > 0 && LeadsTo(older, newer) &&
+         older.LastTimeMs() + static_cast<int64_t>(older.latest->quiet_ms) <
+             PartedAtMs(newer, older);
+}
+
 // Returns whether it would be a guess to prefer `newer`, although both may hold the target.
 bool IsAlsoMeant(const Series& older, const Series& newer, const Target& target) {
+  if (WasLeftUnasked(older, newer)) return true;
+  if (HasMovedSinceOlderVersion(older, newer)) return false;
+  // A clone that was behind has begun a history without any operator.
+  if (HaveOtherOwners(older, newer) && (IsRollbackOf(newer.label.history, older.id()) ||
+                                        IsRollbackOf(older.label.history, newer.id())))
+    return true;
   const bool has_outlived_child = IsAncestor(newer, older) && !IsAncestor(older, newer);
   if (has_outlived_child) return target.revision || RanBeside(older, newer);
   if (AreOfOneLog(older, newer)) return !AreOfOneHistory(older, newer) && RanBeside(older, newer);
@@ -291,6 +311,15 @@ Status RebuiltState::AdvanceTo(const Target& target) {
 
 StatusOr<std::unique_ptr<store::SnapshotSource>> RebuiltState::ToSnapshot() {
   return scratch_.ToSnapshot(membership_, /*id=*/1);
+}
+
+Status CheckNewestIsWhole(Place* place, const std::vector<Series>& catalog) {
+  if (catalog.empty()) return {Code::kNotFound, "it has no full copy"};
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<const Series*> chosen,
+                          ChooseSeries(place, catalog, {}));
+  const Series& newest = *chosen.front();
+  const Index reach = newest.Reach(newest.copies.back().position.index);
+  return reach < newest.end() ? ErrMissingAfter(*place, newest, reach) : newest.latest_fault;
 }
 
 StatusOr<std::unique_ptr<RebuiltState>> Rebuild(

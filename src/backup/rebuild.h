@@ -78,6 +78,9 @@ class RebuiltState {
   replay::ScratchState scratch_;
 };
 
+// Returns the error that Rebuild would give for the newest moment, as far as the names of files show it.
+Status CheckNewestIsWhole(Place* place, const std::vector<Series>& catalog);
+
 // Rebuilds `target` from the series in `catalog` that holds it. `warn` is told of damaged files that
 // it could do without. An error says what can be restored instead. If several histories could be
 // meant, it is kInvalidArgument and lists them. It never takes an older series because a newer one

@@ -88,7 +88,8 @@ Status Shipper::CheckEnd(const store::AppliedRecord& applied) {
 
 Status Shipper::Ship(const store::AppliedRecord& applied) {
   const Index index = applied.position.index;
-  if (series().empty() || at_.next < source_->log_first()) {
+  if (series().empty() || at_.next < source_->log_first() ||
+      FollowsRollback(at_.mark.label.history, source_->history())) {
     RAFTKV_RETURN_IF_ERROR(FindSeries(applied));
   } else if (options_.quiet_ms == 0 || index != at_.marked) {
     RAFTKV_RETURN_IF_ERROR(CheckEnd(applied));
@@ -139,7 +140,12 @@ Status Shipper::WriteMark(const store::AppliedRecord& applied, uint64_t clock_ms
   // An id is never replaced: this member may not have learned it yet.
   const ClusterHistory history = source_->history();
   if (label.history.id.none() || label.history.id == history.id) label.history = history;
-  label.peer_urls = PeerUrlsOf(source_->membership());
+  Site site = source_->site();
+  label.peer_urls = std::move(site.peer_urls);
+  label.owner = std::move(site.addresses);
+  label.lineage = source_->lineage();
+  label.is_accepted = label.is_accepted || source_->is_accepted();
+  UpdateKnown();
   label.key_id = place_->key_id();
   if (label.lost_ms == kLostJustNow) label.lost_ms = latest.time_ms();
   name = {std::max(name.index, applied.position.index), name.number + 1, latest.time_ms()};
@@ -153,6 +159,7 @@ StatusOr<Latest> Shipper::ShipAndMark(const store::AppliedRecord& applied, uint6
   const Index index = applied.position.index;
   // If a member had shipped that entry, the read barrier would have waited for it.
   if (at_.stored_end > index) RAFTKV_RETURN_IF_ERROR(LeaveSeries(applied));
+  if (source_->is_accepted() && !at_.mark.label.is_accepted) at_.next_mark_ms = 0;
   if (index == at_.marked && clock_ms < at_.next_mark_ms && marking == Marking::kIfDue) {
     return at_.mark.latest;
   }
@@ -189,7 +196,7 @@ Status Shipper::ShipRest(const std::string& series, Index shipped,
       return Status::Ok();
     }
     Match match = Match::kUnknown;
-    if (has_end && HasOwnKey(mark)) {
+    if (has_end && HasOwnKey(mark.label)) {
       RAFTKV_ASSIGN_OR_RETURN(match, MatchEnd(series, mark.latest.last_file, index));
     }
     if (match != Match::kSame) {

@@ -12,12 +12,20 @@
 #include <vector>
 
 #include "backup/format.h"
+#include "backup/ownership.h"
 #include "backup/place/place.h"
 #include "common/status.h"
 #include "raft/log_reader.h"
 #include "store/records/applied_record.h"
 
 namespace raftkv::backup {
+
+// Counts the voters that would write with this member's key, and those that would not.
+struct KeyVotes {
+  size_t same = 1;
+  size_t other = 0;
+  size_t untold = 0;  // of `same`: those of older versions, which are only assumed to
+};
 
 // Shows the member to the shipper.
 class ShipperSource {
@@ -36,6 +44,10 @@ class ShipperSource {
   virtual StatusOr<Index> CatchUp() { return Index(); }
   // Returns the series of this history that this member has ever seen in the place.
   virtual std::set<std::string> seen_series() const { return {}; }
+  virtual Site site() const { return {membership(), NodeId(), {}}; }
+  virtual raft::Lineage lineage() const { return {}; }
+  virtual bool is_accepted() const { return false; }  // as in Label
+  virtual KeyVotes key_votes() const { return {}; }
 };
 
 struct ShipperOptions {
@@ -96,6 +108,19 @@ class Shipper {
   void AcceptLoss() { at_.mark.label.lost_ms = 0; }
   int64_t lost_ms() const { return at_.mark.label.lost_ms; }
 
+  // The next mark also records these.
+  void SetRetention(uint64_t ms) { at_.mark.label.retention_ms = ms; }
+  uint64_t retention_ms() const { return at_.mark.label.retention_ms; }
+  // Takes all other series in the place. A later start does not take those for newer than this log.
+  void NoteOthers(std::vector<Series> others);
+  void TakeOver(const std::string& series);
+
+  // Returns whether the last search for a series has failed because the backup must keep its key.
+  bool has_wrong_key() const { return has_wrong_key_; }
+  // Returns the series' revision if the last call has found it continued in this member's own term, or
+  // else 0. Then this process has come back from a snapshot of its memory.
+  int64_t TakeRollback() { return std::exchange(rolled_back_from_, 0); }
+
  private:
   // Says how stored entries compare with this member's log.
   enum class Match { kSame, kDifferent, kUnknown };
@@ -122,12 +147,14 @@ class Shipper {
 
   // These are in shipper_series.cc.
   Status FindSeries(const store::AppliedRecord& applied);
+  Status CheckKey(const std::vector<Series>& own);
+  void UpdateKnown();
   // Returns an empty mark if the series has none that can be read.
   StatusOr<Mark> MarkOf(const std::string& series);
   // Returns whether more is left of the series than the one file that was on its way when the rest
   // disappeared.
   StatusOr<bool> IsStillThere(const std::string& series);
-  bool HasOwnKey(const Mark& mark) const;
+  bool HasOwnKey(const Label& label) const;
   // Sets the mark's last file to the last one in the place. Returns false if there is none.
   StatusOr<bool> FindEnd(const std::string& series, Mark* mark);
   // Calls FindEnd, and compares that end with the log.
@@ -155,6 +182,9 @@ class Shipper {
   Position at_;
   std::set<std::string> abandoned_;
   std::set<std::string> predecessors_;
+  std::optional<std::vector<Series>> others_;
+  bool has_wrong_key_ = false;
+  int64_t rolled_back_from_ = 0;
   bool is_suspicious_ = false;
   uint64_t bytes_written_ = 0;
 };

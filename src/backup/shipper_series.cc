@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "backup/catalog.h"
+#include "backup/histories.h"
 #include "backup/shipper.h"
+#include "common/errors/reason.h"
 #include "common/events/events.h"
 #include "common/mutation.h"
 
@@ -88,27 +90,59 @@ StatusOr<bool> Shipper::IsStillThere(const std::string& series) {
 }
 
 // A series has one key, so that an old key is needed only for the moments before it was replaced.
-bool Shipper::HasOwnKey(const Mark& mark) const {
-  return mark.label.key_id ? mark.label.key_id == place_->key_id() : !options_.has_old_keys;
+bool Shipper::HasOwnKey(const Label& label) const {
+  return label.key_id ? label.key_id == place_->key_id() : !options_.has_old_keys;
+}
+
+// Which member leads must not decide the key.
+Status Shipper::CheckKey(const std::vector<Series>& own) {
+  const Series* newest = nullptr;
+  for (const Series& series : own) {
+    if (!series.has_label && series.latest_fault.reason() != Reason::kOtherKey) continue;
+    if (newest == nullptr || series.committed() >= newest->committed()) newest = &series;
+  }
+  const KeyVotes votes = source_->key_votes();
+  if (newest == nullptr) {
+    has_wrong_key_ =
+        votes.other > votes.same || (votes.other == votes.same && place_->key_id().empty());
+  } else if (newest->has_label) {
+    // A member that has the former key as an old one was told to change it.
+    has_wrong_key_ = !HasOwnKey(newest->label) && votes.other >= votes.same;
+  } else {
+    has_wrong_key_ = votes.other + votes.untold > 0;
+  }
+  if (!has_wrong_key_) return Status::Ok();
+  return {Code::kFailedPrecondition,
+          "this member would change the backup's key or encryption; give all members the same "
+          "--backup-key-file, and remove those that are gone for good"};
 }
 
 Status Shipper::FindSeries(const store::AppliedRecord& applied) {
   Forget();
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> folders, place_->Folders());
+  RAFTKV_ASSIGN_OR_RETURN(std::vector<Series> all, ReadAllMarks(place_, options_.cluster));
   const ClusterHistory history = source_->history();
+  const std::set<std::string> owned = OwnedBy(source_->site(), all);
+  const bool has_others = !all.empty();
+  Label label;
+  std::erase_if(all, [&](const Series& series) {
+    const bool is_owned = owned.contains(series.name);
+    if (is_owned && IsRollbackOf(history, series.id())) label.inherited.insert(series.name);
+    if (!series.id().none() && !history.id.none() && series.id() != history.id) return true;
+    if (is_owned && series.has_label) label.inherited.insert(series.name);
+    // This also keeps older versions from taking the two for one backup.
+    if (!is_owned && !series.calendar.empty()) label.diverged_from.insert(series.name);
+    return !is_owned;
+  });
+  RAFTKV_RETURN_IF_ERROR(CheckKey(all));
+
   const std::set<std::string> seen = source_->seen_series();
   const Index index = applied.position.index;
-  Label label;
-  bool has_others = false;
   bool is_lost = !seen.empty();
-  for (const std::string& folder : std::views::reverse(folders)) {
-    const std::optional<SeriesName> name = ParseSeriesName(folder);
-    if (!name || name->cluster != options_.cluster) continue;
-    has_others = true;
-    RAFTKV_ASSIGN_OR_RETURN(Mark mark, MarkOf(folder));
-    const HistoryId id = mark.label.history.id;
-    if (!id.none() && !history.id.none() && id != history.id) continue;
-    if (is_lost && (!id.none() || seen.contains(folder))) {
+  for (const Series& stored : std::views::reverse(all)) {
+    const std::string& folder = stored.name;
+    Mark mark{stored.mark_name, stored.latest.value_or(Latest()), stored.label};
+    if (label.retention_ms == 0) label.retention_ms = mark.label.retention_ms;
+    if (is_lost && (!stored.id().none() || seen.contains(folder))) {
       RAFTKV_ASSIGN_OR_RETURN(const bool is_there, IsStillThere(folder));
       if (!is_there && seen.contains(folder)) continue;
       is_lost = !is_there;
@@ -117,10 +151,10 @@ Status Shipper::FindSeries(const store::AppliedRecord& applied) {
     RAFTKV_ASSIGN_OR_RETURN(const Match match, MatchSeries(folder, index, &mark));
     if (match == Match::kDifferent) label.diverged_from.insert(folder);
     if (match != Match::kSame || abandoned_.contains(folder) ||
-        (id.none() && EndsBeforeRecovery(mark.latest.last_file, history))) {
+        (stored.id().none() && EndsBeforeRecovery(mark.latest.last_file, history))) {
       continue;
     }
-    if (!HasOwnKey(mark)) {
+    if (!HasOwnKey(mark.label)) {
       predecessors_.insert(folder);
       continue;
     }
@@ -130,7 +164,9 @@ Status Shipper::FindSeries(const store::AppliedRecord& applied) {
       RAFTKV_ASSIGN_OR_RETURN(const Match again, MatchSeries(other, index, &of_other));
       if (again != Match::kSame) label.diverged_from.insert(other);
     }
+    label.inherited.erase(folder);
     mark.label.diverged_from = std::move(label.diverged_from);
+    mark.label.inherited = std::move(label.inherited);
     ContinueSeries(folder, std::move(mark));
     if (Mutated(Mutation::kShipFromApplied)) at_.next = index + 1;
     LogEvent(EventKind::kBackup, LogLevel::kInfo, "the backup goes on series={} index={}", series(),
@@ -175,15 +211,61 @@ Status Shipper::BeginSeries(const store::AppliedRecord& applied, Label label) {
 }
 
 Status Shipper::LeaveSeries(const store::AppliedRecord& applied) {
+  RAFTKV_ASSIGN_OR_RETURN(const Mark stored, MarkOf(series()));
+  const uint64_t own_term = source_->lineage().last().id;
+  if (own_term != 0 && stored.label.lineage.last().id == own_term &&
+      stored.name.index > at_.mark.name.index) {
+    rolled_back_from_ = stored.latest.revision;
+    Forget();
+    return {Code::kCancelled, "the backup is newer than this state"};
+  }
   LogEvent(EventKind::kBackup, LogLevel::kWarning,
            "a copy of this node writes to the same backup, so this one leaves series={}", series());
   at_.mark.label.diverged_from.insert(series());
+  at_.mark.label.known[series()] = at_.mark.name.number;
   return BeginSeries(applied, at_.mark.label);
 }
 
 void Shipper::Abandon() {
   abandoned_.insert(series());
   Forget();
+}
+
+void Shipper::NoteOthers(std::vector<Series> others) {
+  others_ = std::move(others);
+  if (at_.mark.name.number == 0) return;
+  const size_t known_before = at_.mark.label.known.size();
+  UpdateKnown();
+  if (at_.mark.label.known.size() > known_before) at_.next_mark_ms = 0;
+}
+
+void Shipper::UpdateKnown() {
+  if (!others_) return;
+  Label& label = at_.mark.label;
+  const Series own{.name = series(),
+                   .cluster = options_.cluster,
+                   .calendar = at_.mark.latest.calendar,
+                   .label = label};
+  std::erase_if(label.known, [&](const auto& known) {
+    return std::ranges::count(*others_, known.first, &Series::name) == 0 &&
+           !label.diverged_from.contains(known.first);
+  });
+  for (const Series& other : *others_) {
+    if (other.name == series() || (other.has_label && !AreRelated(own, other))) continue;
+    // The next leader may have begun that series, and an old copy must not pass over it.
+    const bool may_be_own_log =
+        other.id() == own.id() && !HaveOtherOwners(own, other) &&
+        !(other.label.lineage.empty() ? label.diverged_from.contains(other.name)
+                                      : raft::HaveForked({label.lineage, at_.next - 1},
+                                                         {other.label.lineage, other.committed()}));
+    if (!may_be_own_log && label.known[other.name] == 0)
+      label.known[other.name] = other.mark_name.number;
+  }
+}
+
+void Shipper::TakeOver(const std::string& series) {
+  at_.mark.label.inherited.insert(series);
+  at_.mark.label.diverged_from.erase(series);
 }
 
 }  // namespace raftkv::backup

@@ -72,6 +72,11 @@ enum class Mutation : uint8_t {
   kRenewalWaitsForApply,  // a leader confirms its term for renewals only when all is applied
   kSleepBlamesDisk,       // a thread that waits for a busy one counts as waiting for the disk
   kCutIgnoresBackup,      // log entries are deleted before the backup has them
+  kForkUnnoticed,         // a member follows a leader that lacks its committed entries
+  kCloneOwnsSeries,       // whoever has a matching log continues a series
+  kHalfBackupIgnored,     // a series without marks counts as no backup
+  kSupersededServes,      // a directory is not compared with the histories that descend from it
+  kRollbackUnnoticed,     // a directory is not compared with the backup of its own history
   kCount,
 };
 
@@ -134,7 +139,12 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Mutation::kCou
     "torn-manifest-refused",
     "renewal-waits-for-apply",
     "sleep-blames-disk",
-    "cut-ignores-backup"};
+    "cut-ignores-backup",
+    "fork-unnoticed",
+    "clone-owns-series",
+    "half-backup-ignored",
+    "superseded-serves",
+    "rollback-unnoticed"};
 
 #ifdef RAFTKV_MUTATIONS
 inline Mutation active_mutation = Mutation::kNone;

@@ -145,7 +145,8 @@ Status ForceNewCluster(store::Engine* engine, Recovered* recovered, const ForceO
                        options.now.time_since_epoch() / std::chrono::milliseconds(1),
                        survivor.IsOnlyVoter() ? survivor.identity.cluster : options.new_cluster,
                        options.new_history);
-  if (alone == survivor.membership) return WriteClusterHistory(engine, history);
+  const bool may_lack_writes = !survivor.IsOnlyVoter() || options.backup_revision != 0;
+  if (alone == survivor.membership && !may_lack_writes) return WriteClusterHistory(engine, history);
 
   const Term term = recovered->verdict.hard_state.term + 1;
   raft::AppendTask task;
@@ -162,10 +163,13 @@ Status ForceNewCluster(store::Engine* engine, Recovered* recovered, const ForceO
       "beginning a new history"));
   if (!survivor.IsOnlyVoter()) {
     RAFTKV_RETURN_IF_ERROR(LeaveCluster(engine, survivor, options.new_cluster, &batch));
+  }
+  if (may_lack_writes) {
     RAFTKV_ASSIGN_OR_RETURN(const uint64_t stamp_ms, LastStamp(*recovered));
     if (!options.keeps_revisions && !Mutated(Mutation::kRevisionNotRaised)) {
       RAFTKV_ASSIGN_OR_RETURN(const int64_t last_revision, LastRevision(*recovered));
-      append(EntryKind::kCommand, RaiseCommand(last_revision, options, stamp_ms));
+      append(EntryKind::kCommand,
+             RaiseCommand(std::max(last_revision, options.backup_revision), options, stamp_ms));
     }
   }
   task.last = task.entries.back().position();

@@ -51,6 +51,8 @@ struct ForceOptions {
   bool keeps_revisions = false;
   std::chrono::system_clock::time_point now;
   HistoryId new_history;  // random
+  // The backup's revision, if it was ahead of this member. Then even the only voter may lack writes.
+  int64_t backup_revision = 0;
 };
 
 // Changes the database in one synced batch, so a crash leaves the old member or the new one. Call it

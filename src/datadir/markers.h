@@ -25,6 +25,15 @@ inline constexpr char kForcedMarker[] = "forced";
 // second. Whoever may write here needs no login. The words are in recover_request.h.
 inline constexpr char kRecoverRequestFile[] = "recover-request";
 inline constexpr char kRecoverAnswerFile[] = "recover-answer";
+// Says what to do if the backup is newer than the directory (rollback_choice.h).
+inline constexpr char kRollbackMarker[] = "rollback";
+// Says that a leader lacks entries that this member has committed.
+inline constexpr char kContradictedMarker[] = "contradicted";
+// Says that --restore-if-empty has made the database. It contains the history's id and the time.
+inline constexpr char kRestoredMarker[] = "restored";
+// Contains the id of a history whose rollback or restore an operator has acknowledged.
+inline constexpr char kAcknowledgedMarker[] = "acknowledged";
+
 // The folders with the data that a healed member has given up are called so, followed by the time.
 inline constexpr char kSetAsidePrefix[] = "set-aside.";
 // Holds the database that --restore-if-empty makes, until all members agree on it.

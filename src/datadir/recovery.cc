@@ -8,6 +8,7 @@
 #include "common/events/events.h"
 #include "datadir/history_record.h"
 #include "datadir/marker_files.h"
+#include "datadir/markers.h"
 #include "store/records/command.h"
 #include "store/tables/member_reader.h"
 
@@ -27,8 +28,8 @@ Status RecoverHistory(store::Engine* engine, const RecoveryOptions& options,
   }
   RAFTKV_ASSIGN_OR_RETURN(recovered->history,
                           ReadClusterHistory(engine, options.data_dir, options.env));
-  if (!recovered->history.id.none()) return Status::Ok();
-  if (auto named = PublishedHistory(engine->identity().cluster, recovered->published)) {
+  auto named = PublishedHistory(engine->identity().cluster, recovered->published);
+  if (named && (recovered->history.id.none() || FollowsRollback(recovered->history, *named))) {
     recovered->history = *std::move(named);
     recovered->has_learned_history = true;
   }
@@ -44,6 +45,7 @@ Index Recovered::ReplayTo() const {
 raft::PersistentState Recovered::StartingState() const {
   raft::PersistentState state = wal::StartingState(log, kv_store->applied().position);
   state.acknowledged = fence->found().acknowledged;
+  state.is_contradicted = is_contradicted;
   return state;
 }
 
@@ -76,6 +78,8 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
     return is_foreign ? Status(Code::kCorruption, fence.status().message()) : fence.status();
   }
   recovered.found_fence = fence->has_value();
+  recovered.is_contradicted =
+      ReadMarker(options.data_dir, kContradictedMarker, options.env).has_value();
   RAFTKV_ASSIGN_OR_RETURN(recovered.verdict,
                           wal::CheckStart(recovered.log, *fence, identity.node, options.data_dir));
   RAFTKV_ASSIGN_OR_RETURN(recovered.kv_store, store::KvStore::Open(engine));

@@ -32,6 +32,7 @@ struct Recovered {
   wal::RecoveredLog log;
   wal::StartVerdict verdict;
   bool found_fence = false;
+  bool is_contradicted = false;  // as in raft::Core, when the last run ended
   ClusterHistory history;
   bool has_learned_history = false;  // it is not in raft_meta yet, so BeginRun stores it
   // What members have published, in the applied state and then in the committed log.

@@ -68,6 +68,8 @@ Core::Core(const Options& options, const PersistentState& state, const LogReader
       log_(state, &log, options.cache_bytes_max),
       acknowledged_(state.acknowledged, log_.last_position()),
       submitted_owed_(acknowledged_.owed()),
+      lineage_(state.lineage.FittedTo(state.before_first, state.terms)),
+      is_contradicted_(state.is_contradicted),
       follower_reads_(rng_.Next(), options.election_ticks),
       reported_role_{role_, term(), leader_} {
   ResetElectionTimer();
@@ -91,7 +93,7 @@ void Core::Tick() {
 }
 
 void Core::Step(Message message) {
-  if (!IsWellFormed(message) || !StepTerm(message)) return;
+  if (!IsWellFormed(message) || !CheckLineage(message) || !StepTerm(message)) return;
   std::visit([&](auto& body) { Handle(message.from, message.term, body); }, message.body);
 }
 
@@ -243,6 +245,7 @@ std::optional<AppendTask> Core::TakeAppendTask() {
   task.owed = submitted_owed_ = acknowledged_.owed();
   if (log_.WritesInstall()) task.install = installing_;
   if (log_.WritesCut()) task.cut = LogStart{log_.before_first(), log_.configs().base()};
+  if (std::exchange(must_store_lineage_, false)) task.lineage = lineage_;
   log_.TakeWrite(task.seq, &task.truncate_from, &task.entries);
   task.after_sync = std::exchange(promises_, {});
   return task;
@@ -257,7 +260,7 @@ bool Core::HardStateIsDurable() const {
 }
 
 void Core::SendAt(Term term, NodeId to, MessageBody body) {
-  send_.push_back({id(), to, term, std::move(body)});
+  send_.push_back(MakeMessage(term, to, std::move(body)));
 }
 
 // Sends what states that our term, our vote, and the log up to `covers` are stored: at once if they
@@ -280,7 +283,7 @@ void Core::Promise(NodeId to, MessageBody body, Index covers) {
       return;
     }
   }
-  promises_.push_back({id(), to, term(), std::move(body)});
+  promises_.push_back(MakeMessage(term(), to, std::move(body)));
 }
 
 // --- Roles ------------------------------------------------------------------------------------
@@ -289,18 +292,13 @@ void Core::Promise(NodeId to, MessageBody body, Index covers) {
 // another leader: then the message is to be ignored.
 bool Core::Follow(NodeId leader) {
   if (role_ == Role::kLeader || (!leader_.none() && leader_ != leader)) {
-    Contradict(leader, "node " + std::to_string(leader_.value()) + " leads this term already");
+    ReportContradiction(leader, term(),
+                        "node " + std::to_string(leader_.value()) + " leads this term already");
     return false;
   }
   if (leader_ != leader || role_ != Role::kFollower) BecomeFollower(term(), leader);
   election_elapsed_ = 0;
   return true;
-}
-
-void Core::Contradict(NodeId leader, std::string what) {
-  const std::pair<NodeId, Term> who{leader, term()};
-  if (std::exchange(contradicted_, who) == who) return;
-  contradiction_ = Contradiction{leader, term(), std::move(what)};
 }
 
 // In the same term the vote stands: whoever steps down may have voted for itself, and a second vote

@@ -70,6 +70,10 @@ struct Options {
   // own once a whole tick has passed without one. A member that restarts without a majority can
   // then serve again what it had served.
   bool store_idle_commit = false;
+
+  // The ids of this node's terms are made from this (lineage.h), so it must be drawn anew at each start.
+  // With 0, the node ignores lineages, as older versions do.
+  uint64_t random = 0;
 };
 
 // Says where the log begins, and which configuration is in force there.
@@ -106,6 +110,7 @@ struct AppendTask {
   // Messages that promise something. They may leave only when this task, and so every task before
   // it, is on disk. They are part of the task so that no caller can send them too early.
   std::vector<Message> after_sync;
+  std::optional<Lineage> lineage = {};  // of the log after this task, if it has changed
 };
 
 // Lists the entries to apply, in order. They are committed and on the local disk, and follow those
@@ -128,7 +133,7 @@ struct RoleChange {
   bool operator==(const RoleChange&) const = default;
 };
 
-// Reports a leader that contradicts what this node knows to be true. Raft rules that out as long as
+// Reports a member that contradicts what this node knows to be true. Raft rules that out as long as
 // no member forgets what it promised, so some member must have lost its data and still voted. The
 // node accepts nothing from that leader and keeps its own data, which may be the last copy of a
 // write.
@@ -241,6 +246,9 @@ class Core {
   // Makes a follower or pre-candidate a follower without a leader, which is free to vote.
   void ForgetLeader();
 
+  // While this is set, the node starts no election.
+  void HoldCampaign(bool holds) { holds_campaign_ = holds; }
+
   // Reports that the task `seq`, and all before it, are on disk.
   void OnAppended(AppendSeq seq);
 
@@ -294,6 +302,10 @@ class Core {
   // Returns the object that knows whether the log lacks entries that this node acknowledged before
   // it was started.
   const Acknowledged& acknowledged() const { return acknowledged_; }
+  LogOutline outline() const { return {lineage_, commit()}; }
+  // Returns whether a leader lacks entries that are committed here. That lasts until the node is part
+  // of a quorum that has them.
+  bool is_contradicted() const { return is_contradicted_; }
   NodeId transfer_target() const { return transfer_target_; }
   // Returns the configuration in force: the last one in the log, committed or not.
   const Membership& membership() const { return log_.configs().current(); }
@@ -320,7 +332,6 @@ class Core {
   bool StepTerm(const Message& message);
   void AnswerOlderTerm(const Message& message);
   bool Follow(NodeId leader);
-  void Contradict(NodeId leader, std::string what);
   void BecomeFollower(Term term, NodeId leader);
   void LeaveRole();
   void Send(NodeId to, MessageBody body) { SendAt(term(), to, std::move(body)); }
@@ -331,6 +342,16 @@ class Core {
   bool HardStateIsDurable() const;
   bool HearsFromLeader() const;
   std::optional<AppendTask> TakeAppendTask();
+
+  // forks.cc
+  bool UsesLineage() const { return options_.random != 0; }
+  Message MakeMessage(Term in_term, NodeId to, MessageBody body) const;
+  bool CheckLineage(const Message& message);
+  bool AdmitLeader(const Message& message);
+  void Contradict(NodeId leader, Term in_term, std::string what);
+  void ReportContradiction(NodeId from, Term in_term, std::string what);
+  void FollowLeadersLineage();
+  void BeginOwnPeriod();
 
   // election.cc
   void TickElection();
@@ -407,6 +428,13 @@ class Core {
   Index agreed_;
   std::optional<SnapshotMeta> installing_;
 
+  Lineage lineage_;
+  bool must_store_lineage_ = false;
+  std::pair<NodeId, Term> admitted_;  // the last leader that has passed CheckLineage
+  Lineage leader_lineage_;            // of that leader; empty if it runs an older version
+  bool is_contradicted_;
+  bool holds_campaign_ = false;
+
   Role role_ = Role::kFollower;
   NodeId leader_;
   uint32_t election_elapsed_ = 0;
@@ -444,7 +472,7 @@ class Core {
   std::vector<LogPosition> dropped_;
   std::vector<NodeId> snapshots_wanted_;
   std::optional<Contradiction> contradiction_;
-  std::pair<NodeId, Term> contradicted_;  // the last one reported
+  std::map<NodeId, Term> reported_contradictions_;
   RoleChange reported_role_;
   uint64_t reported_config_ = 0;  // ConfigHistory::version
 };

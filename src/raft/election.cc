@@ -29,7 +29,7 @@ void Core::TickElection() {
 // one whose log is good enough to win (thesis 4.2.2). Nor does a node that lost entries: with its
 // own vote it would make up a majority that has not got them.
 bool Core::MayCampaign() const {
-  if (acknowledged_.lost()) return false;
+  if (acknowledged_.lost() || holds_campaign_) return false;
   const ConfigHistory& configs = log_.configs();
   for (auto config = configs.entries().rbegin(); config != configs.entries().rend(); ++config) {
     if (config->membership.IsVoter(id())) return true;
@@ -141,6 +141,7 @@ void Core::BecomeLeader() {
   led_terms_.push_back(term());
   // Entries of earlier terms can be committed only by way of one of ours (paper 5.4.2).
   term_start_ = log_.last() + 1;
+  BeginOwnPeriod();
   AppendAsLeader(EntryKind::kNoop, nullptr);
 }
 

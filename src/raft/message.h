@@ -9,6 +9,7 @@
 
 #include "common/membership.h"
 #include "common/types.h"
+#include "raft/lineage.h"
 
 namespace raftkv::raft {
 
@@ -72,7 +73,8 @@ struct Heartbeat {
 
 struct HeartbeatResponse {
   uint64_t read_round = 0;
-  uint64_t run = 0;  // Options::run of the follower
+  uint64_t run = 0;            // Options::run of the follower
+  bool wants_lineage = false;  // the follower has ignored a message with an unknown term id
 };
 
 // Tells a caught-up follower to campaign at once (thesis 3.10).
@@ -115,6 +117,10 @@ struct Message {
   NodeId to;
   Term term;
   MessageBody body;
+  // Older versions send neither of these (lineage.h). Appends and heartbeats have the id, and also the
+  // outline until the follower has seen it. Requests for votes have the outline.
+  uint64_t term_id = 0;
+  LogOutline outline = {};
 };
 
 // Returns one line for traces and test scenarios, e.g. "1->2 t3 Append prev=(4,2) commit=4 [5@3]".

@@ -6,6 +6,7 @@
 #include "common/membership.h"
 #include "common/types.h"
 #include "raft/acknowledged.h"
+#include "raft/lineage.h"
 #include "raft/term_run.h"
 
 namespace raftkv::raft {
@@ -29,6 +30,8 @@ struct PersistentState {
   std::vector<TermRun> terms;  // the terms of the entries first..last
   LogPosition applied;         // the state machine's position
   AckBounds acknowledged;      // what this node acknowledged, as recorded outside the log
+  Lineage lineage = {};
+  bool is_contradicted = false;  // see Core::is_contradicted
 };
 
 }  // namespace raftkv::raft

@@ -110,6 +110,8 @@ class Progress {
   bool recently_active = false;
   // The highest read round that the follower has confirmed.
   uint64_t read_round = 0;
+  // Whether the follower has compared the leader's lineage with its own.
+  bool has_lineage = false;
   // The bytes of committed entries that it was sent since Core::AllowCatchUp.
   uint64_t catch_up_bytes = 0;
 

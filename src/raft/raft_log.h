@@ -49,6 +49,7 @@ class RaftLog {
   // Returns the last entry handed out to be applied, whether reported as applied or not.
   Index applying() const { return applying_; }
   LogPosition before_first() const { return before_first_; }
+  std::span<const TermRun> terms() const { return terms_; }
   // Returns the configurations in the log, and the one at its start.
   const ConfigHistory& configs() const { return configs_; }
   LogPosition last_position() const;

@@ -159,6 +159,7 @@ void Core::Handle(NodeId from, Term, AppendResponse& response) {
   }
   // Nobody can hold more of our log than we do.
   if (response.match > log_.last()) return;
+  progress.has_lineage = true;
   // An old answer is no sign that the follower can do without the snapshot.
   if (progress.state() == Progress::State::kSnapshot && response.match + 1 < log_.first()) return;
   // What lies before our log's start is committed, and so no news.
@@ -176,6 +177,7 @@ void Core::Handle(NodeId from, Term, HeartbeatResponse& response) {
   Progress& progress = peer->second;
   if (!progress.OnHeard(response.run)) return;
   progress.OnContact(ticks_led_);
+  progress.has_lineage = !response.wants_lineage;
   if (progress.OnHeartbeatResponse(log_.last())) replicate_ = true;
   if (response.read_round <= leader_reads_.round()) {
     progress.read_round = std::max(progress.read_round, response.read_round);
@@ -196,6 +198,7 @@ void Core::AdvanceCommit() {
   if (stored <= log_.commit()) return;
   if (log_.TermAt(stored) != term() && !Mutated(Mutation::kCommitOldTerm)) return;
   CommitTo(stored);
+  is_contradicted_ = false;
   replicate_ = true;  // followers apply it when they are told
   ContinueConfigChange();
 }
@@ -206,8 +209,9 @@ void Core::Handle(NodeId from, Term, AppendRequest& request) {
   if (!Follow(from)) return;
   const std::optional<std::span<Entry>> entries = SkipCommitted(request);
   if (!entries) {
-    Contradict(from, "its log differs from what is committed here, up to index " +
-                         std::to_string(log_.commit().value()));
+    Contradict(from, term(),
+               "its log differs from what is committed here, up to index " +
+                   std::to_string(log_.commit().value()));
     return;
   }
   acknowledged_.OnLeaderSays(term(), request.counted, request.heard_run == options_.run,
@@ -224,6 +228,7 @@ void Core::Handle(NodeId from, Term, AppendRequest& request) {
   // neither committed by this message nor acknowledged.
   response.match = request.previous.index + entries->size();
   RememberOverwritten(log_.Merge(*entries));
+  FollowLeadersLineage();
   // A leader never takes back what it sent in its term. One that does must not make this node
   // commit beyond the end of its log.
   agreed_ = std::min(std::max(agreed_, response.match), log_.last());

@@ -18,7 +18,7 @@ void Core::Handle(NodeId from, Term, InstallSnapshot& install) {
   const SnapshotMeta& snapshot = install.snapshot;
   if (snapshot.last.index > log_.commit() && snapshot.last.term < *log_.TermAt(log_.commit())) {
     // Terms never fall along a log, so this one does not hold what is committed here.
-    Contradict(from, "its snapshot ends in an earlier term than what is committed here");
+    Contradict(from, term(), "its snapshot ends in an earlier term than what is committed here");
     return;
   }
   AppendResponse response{.run = options_.run};
@@ -33,6 +33,7 @@ void Core::Handle(NodeId from, Term, InstallSnapshot& install) {
   } else {
     const std::vector<Entry> removed = log_.Install(snapshot.last, snapshot.membership);
     installing_ = snapshot;
+    FollowLeadersLineage();
     acknowledged_.OnLogChange(log_.last_position());
     SettleBySnapshot(snapshot.last, removed);
     response.match = snapshot.last.index;

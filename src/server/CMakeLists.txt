@@ -5,7 +5,7 @@ pkg_check_modules(YAML REQUIRED IMPORTED_TARGET yaml-cpp)
 raftkv_library(raftkv_server_flags
   SOURCES config/auth_flags.cc config/cluster_flags.cc config/config_file.cc config/default_urls.cc
           config/environment.cc config/etcd_flags.cc config/etcd_yaml.cc config/log_flags.cc
-          config/memory_defaults.cc config/options.cc config/plain_lines.cc config/settings.cc config/tls_flags.cc
+          config/memory_defaults.cc config/options.cc config/plain_lines.cc config/settings.cc config/shared_settings.cc config/tls_flags.cc
           config/recovery_flags.cc config/toml_file.cc config/flag_topics.cc config/stray_spaces.cc
   DEPENDS raftkv_cli raftkv_common raftkv_places CLI11::CLI11 nlohmann_json::nlohmann_json ${TOML} PkgConfig::YAML)
 target_compile_options(raftkv_server_flags PRIVATE ${RAFTKV_COLD_CODE})
@@ -26,7 +26,7 @@ raftkv_library(raftkv_replica
           watch/watch_hub.cc watch/watch_hub_catch_up.cc watch/watch_hub_events.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
           scan/scan_scheduler.cc
-          health/health.cc health/health_judge.cc health/work_trend.cc replica/replica_health.cc
+          health/health.cc health/health_judge.cc health/work_trend.cc replica/replica_health.cc replica/replica_holds.cc
   DEPENDS raftkv_datadir)
 
 # The work that a member does by itself, which the simulator also runs.
@@ -35,7 +35,7 @@ raftkv_library(raftkv_jobs
           upkeep/catch_up_hold.cc upkeep/layout_migration.cc upkeep/member_record.cc upkeep/merges.cc
           upkeep/replica_check.cc upkeep/session_limits_request.cc upkeep/timekeeper.cc upkeep/upkeep.cc
           upkeep/upkeep_plan.cc snapshot/backup.cc snapshot/snapshot_store.cc snapshot/token_bucket.cc
-          backup/backup_progress.cc backup/backup_troubles.cc backup/continuous_backup.cc
+          backup/backup_policy.cc backup/backup_progress.cc backup/continuous_backup_owner.cc backup/backup_troubles.cc backup/continuous_backup.cc
           backup/continuous_backup_jobs.cc backup/seen_series.cc
   DEPENDS raftkv_replica raftkv_backup raftkv_etcd_export raftkv_proto)
 target_compile_options(raftkv_jobs PRIVATE ${RAFTKV_COLD_CODE})

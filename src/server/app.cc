@@ -140,9 +140,9 @@ void App::Assemble(wal::CommitNote commit_note) {
   });
 
   Tokens* const tokens = authentication_.logins->tokens();
-  housekeeping_ =
-      std::make_unique<Housekeeping>(options_, member_.get(), api_.get(), tokens,
-                                     certificates_.peer.dialer, backup_place_.get(), &metrics_);
+  housekeeping_ = std::make_unique<Housekeeping>(
+      options_, member_.get(), api_.get(), tokens, certificates_.peer.dialer, backup_place_.get(),
+      &recovery_watch_->supervisor().rollbacks(), &metrics_);
   front_ends_ = std::make_unique<FrontEnds>(options_, descriptors_, member_.get(), api_.get(),
                                             recovery_watch_.get(), tokens, &metrics_);
 }

@@ -47,7 +47,8 @@ void Cluster::AfterApply(const SimNode& node) {
   leases.CheckEnded(checker.TakeEndedLeases());
   if (node.store().applied().position.index.value() % 64 != 0) return;
   // Damage that only this check meets must not end the node.
-  if (!world_->running->truth()->is_rotten) checker.CompareHash(node);
+  if (!world_->running->truth()->is_rotten && !world_->plan().has_old_copies)
+    checker.CompareHash(node);
 }
 
 void Cluster::StopClients() {

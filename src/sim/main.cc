@@ -209,6 +209,9 @@ int Main(int argc, char** argv) {
   app.add_flag("--filling-disks", line.limits.has_filling_disks,
                "Simulate merges on disks that fill up, one of them sooner than the others")
       ->excludes("--timed");
+  app.add_flag("--old-copies", line.limits.has_old_copies,
+               "Simulate rollbacks of any members, clones, half-copied backups and wrong clocks")
+      ->excludes("--timed", "--bad-days", "--sick-members", "--filling-disks", "--with");
   if (const auto code = cli::Parse(&app, argc, argv)) return *code == 0 ? 0 : 2;
   if (is_timed) {
     const Status status = PrintSpeed();

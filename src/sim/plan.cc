@@ -67,8 +67,8 @@ store::KeyCountLimits ChooseCountLimits(Rng* rng) {
 
 void ChooseFaults(Rng* rng, const PlanLimits& limits, Plan* plan) {
   std::set<Fault> wanted = limits.with;
-  if (limits.is_bad_day) wanted.insert(Fault::kMishap);
-  if (limits.is_bad_day && rng->Percent(75)) wanted.insert(Fault::kHeal);
+  if (limits.is_bad_day || limits.has_old_copies) wanted.insert(Fault::kMishap);
+  if ((limits.is_bad_day || limits.has_old_copies) && rng->Percent(75)) wanted.insert(Fault::kHeal);
   if (limits.has_sick_members) wanted.insert(Fault::kIllness);
   if (limits.has_filling_disks) wanted.insert(Fault::kFilling);
   const auto sometimes = [&](Fault fault, uint64_t percent, uint64_t low, uint64_t high) {
@@ -229,6 +229,11 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
     if (rng.Percent(40)) plan.start.state = start::InitialState::kAuto;
     plan.start.restore.if_empty = rng.Percent(35);
   }
+  if (limits.has_old_copies) {
+    plan.has_old_copies = true;
+    plan.start.restore.if_empty = rng.Percent(60);
+    if (rng.Percent(15)) plan.nodes = 1;
+  }
   if (plan.of(Fault::kFilling) > 0) plan.mebibyte = 16 << 10;
   if (plan.HasOnly(Fault::kFilling)) {
     plan.nodes = 3;
@@ -252,6 +257,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   for (const Fault fault : limits.without) plan.faults[static_cast<size_t>(fault)] = 0;
   plan.start.heals = plan.of(Fault::kHeal) > 0;
   plan.has_backup = plan.of(Fault::kBackup) + plan.of(Fault::kMishap) > 0;
+  plan.start.has_backup = node.replica.awaits_backup = plan.has_backup;
   if (limits.steps) plan.steps = *limits.steps;
   if (limits.clients) plan.clients = std::min(plan.clients, *limits.clients);
   if (plan.clients > 0) plan.readers = std::min(plan.readers, plan.clients - 1);

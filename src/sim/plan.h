@@ -75,6 +75,8 @@ struct Plan {
   start::Flags start;           // without names and addresses
   server::ServerOptions flags;  // for the members' jobs
   bool has_backup = false;
+  // Logs may fork, which the checkers of a history would take for a bug. OldCopies judges instead.
+  bool has_old_copies = false;
   uint64_t mebibyte = 1 << 20;  // scales the sizes that the jobs fix in MiB
   uint64_t job_slowness = 1;    // the pauses of periodic jobs are up to this many times as long
   uint64_t apply_ns_per_byte = 10;
@@ -103,8 +105,11 @@ struct PlanLimits {
   bool is_bad_day = false;
   bool has_sick_members = false;
   bool has_filling_disks = false;
+  bool has_old_copies = false;  // runs alone
 
-  bool has_preset() const { return is_bad_day || has_sick_members || has_filling_disks; }
+  bool has_preset() const {
+    return is_bad_day || has_sick_members || has_filling_disks || has_old_copies;
+  }
 };
 
 Plan MakePlan(uint64_t seed, const PlanLimits& limits);

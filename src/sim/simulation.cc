@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sim/bad_days/old_copies.h"
 #include "sim/judges/backup_judge.h"
 
 namespace raftkv::sim {
@@ -20,6 +21,7 @@ bool IsExcused(const Host& host) {
 
 void Simulation::Run() {
   const Plan& plan = world_.plan();
+  if (plan.has_old_copies) return bad_days::OldCopies(&world_, &site_).Play();
   faults_.Start();
   sickness_.Start();
   filler_.Start();

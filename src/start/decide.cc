@@ -167,13 +167,33 @@ std::optional<Decision> RefuseIfRunning(const Facts& facts) {
   return std::nullopt;
 }
 
+// A survivor can catch up from the backup of its own history, but not from that of a later one.
+Status CheckIsNotSuperseded(const DirectoryFacts& directory,
+                            const std::optional<backup::NewerBackup>& newer) {
+  if (!newer || !newer->has_successor || !newer->has_all_writes ||
+      directory.rollback.kind == datadir::RollbackChoice::Kind::kAccept) {
+    return Status::Ok();
+  }
+  return {Code::kFailedPrecondition,
+          "the cluster was restored or recovered since this member ran, and the backup has its "
+          "newer data in " +
+              newer->Describe() +
+              ". Use raftkvctl backup restore. To give that data up, run raftkvctl rollback accept "
+              "on this directory, and recover again"};
+}
+
 Decision DecideRecovery(const Facts& facts) {
   if (!facts.peers) return {Action::kAskPeers};
   const DirectoryFacts& directory = facts.directory;
   const bool is_requested = directory.recover_request.has_value();
-  const Status allowed =
-      CheckMayGoOnAlone(directory.standing, *facts.peers,
-                        directory.recover_request.value_or(datadir::RecoverRequest()));
+  const auto request = directory.recover_request.value_or(datadir::RecoverRequest());
+  Status allowed = CheckMayGoOnAlone(directory.standing, *facts.peers, request);
+  if (allowed.ok() && facts.flags.has_backup) {
+    if (!facts.newer_backup) return {Action::kCompareBackup};
+    const auto& newer = *facts.newer_backup;
+    if (newer.ok() && !request.ignores_better_survivors)
+      allowed = CheckIsNotSuperseded(directory, *newer);
+  }
   if (allowed.ok()) {
     return {Action::kForce,
             std::string(is_requested ? "raftkvctl recover" : "--force-new-cluster") +
@@ -186,10 +206,11 @@ Decision DecideRecovery(const Facts& facts) {
 }  // namespace
 
 std::string_view ActionName(Action action) {
-  constexpr std::array<std::string_view, 16> kNames = {"ask-peers",
+  constexpr std::array<std::string_view, 18> kNames = {"ask-peers",
                                                        "ask-own-address",
                                                        "list-backups",
                                                        "find-backup",
+                                                       "compare-backup",
                                                        "open",
                                                        "bootstrap",
                                                        "join",
@@ -197,6 +218,7 @@ std::string_view ActionName(Action action) {
                                                        "force",
                                                        "decline-recovery",
                                                        "convert",
+                                                       "set-aside",
                                                        "offer",
                                                        "prepare-restore",
                                                        "restore",
@@ -219,7 +241,14 @@ Decision Decide(const Facts& facts) {
     return RefuseStart("--force-new-cluster goes on with a member's data, but " + flags.data_dir +
                        " has none; check --data-dir, use another survivor, or restore a backup");
   }
-  if (directory.contents == Contents::kEmpty) return DecideEmpty(facts);
+  if (directory.contents == Contents::kEmpty) {
+    Decision decision = DecideEmpty(facts);
+    if (decision.action != Action::kRefuse || !directory.is_catching_up()) return decision;
+    return {Action::kWait,
+            "waiting for the other members to set their data aside too. If they go on with it, run "
+            "raftkvctl member heal " +
+                flags.name};
+  }
   const Standing& own = directory.standing;
   if (directory.has_data() && directory.removal != Removal::kRemoved &&
       IsOfAnotherMember(flags, directory)) {
@@ -229,6 +258,11 @@ Decision Decide(const Facts& facts) {
   if (directory.opens() &&
       (directory.recover_request || (flags.forces_new_cluster && !directory.was_forced))) {
     return DecideRecovery(facts);
+  }
+  if (directory.opens() && directory.is_catching_up() && flags.restore.if_empty &&
+      directory.rollback.history == own.history.id &&
+      own.last_write.index <= directory.rollback.last) {
+    return {Action::kSetAside, "all members' data is older than the backup, so they restore it"};
   }
   if (directory.contents != Contents::kSound || directory.removal != Removal::kNone ||
       directory.may_be_given_up) {

@@ -12,11 +12,12 @@
 namespace raftkv::start {
 
 enum class Action : uint8_t {
-  // These four ask for more facts.
+  // These five ask for more facts.
   kAskPeers,
   kAskOwnAddress,  // at the peer URLs that the directory has for this member
   kListBackups,
-  kFindBackup,  // to restore
+  kFindBackup,     // to restore
+  kCompareBackup,  // with the log
 
   kOpen,
   kBootstrap,        // found a cluster, with a new history
@@ -25,6 +26,7 @@ enum class Action : uint8_t {
   kForce,            // make a cluster of this member alone, with a new history
   kDeclineRecovery,  // answer `raftkvctl recover` with a refusal, and decide again
   kConvert,          // etcd's files
+  kSetAside,         // the data, because the backup is newer
   kOffer,            // tell the other empty members what this one would begin with
   kPrepareRestore,   // make a database from the backup
   kRestore,          // take it into use, with a new history

@@ -109,7 +109,7 @@ class Rejoin {
     }
     Standing own = directory_.standing;
     if (own.member.none()) own.member = cluster.listed_as;
-    cluster.is_own_history = !HoldsOtherHistory(own, standing);
+    cluster.is_own_history = !HoldsOtherHistory(own, standing) && !own.is_contradicted;
     const auto recovery = FindRecoveryWithout(own, standing, was_left_out());
     // A removed member's data is kept by its own history, which may have been lost since.
     const bool is_added_again =

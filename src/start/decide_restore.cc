@@ -51,6 +51,12 @@ Decision WaitForAgreement(const std::string& own, const Urls& dissenters) {
 }
 
 std::optional<Decision> AgreeToBeginEmpty(const Facts& facts) {
+  if (facts.directory.is_catching_up()) {
+    return WaitToRestore(
+        facts,
+        "this member has set its data aside to restore a newer backup, which it no longer finds. "
+        "Check --backup-to and --restore-if-empty, or move the files in set-aside.TIME back");
+  }
   if (facts.flags.state == InitialState::kExisting) {
     return WaitToRestore(facts,
                          "no member has data, and --backup-to has no backup of this cluster");

@@ -8,11 +8,13 @@
 #include <vector>
 
 #include "backup/lost_cluster.h"
+#include "backup/ownership.h"
 #include "common/ids/cluster_history.h"
 #include "common/membership.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "datadir/recover_request.h"
+#include "datadir/rollback_choice.h"
 #include "wal/first_start.h"
 
 namespace raftkv::start {
@@ -51,6 +53,18 @@ struct Flags {
   bool heals = false;
   bool forces_new_cluster = false;
   RestoreFlags restore = {};
+  bool has_backup = false;
+};
+
+// Says how a node's data compares with its backup. Nodes send these numbers, so never change them.
+enum class Rollback : uint8_t {
+  kNone = 0,      // the backup is not known to be newer
+  kBehind = 1,    // it is newer, and has all writes of this node
+  kConflict = 2,  // each has writes that the other lacks
+  kAccepted = 3,  // an operator has chosen the node's data
+  kRejected = 4,  // an operator has chosen the backup
+  kSetAside = 5,  // the node has set its data aside, to restore the backup
+  kEmpty = 6,     // it has no data for another reason
 };
 
 // Describes a node that has data. Older versions tell only the name, the cluster id, the leader and
@@ -72,6 +86,11 @@ struct Standing {
   bool is_damaged = false;
   // When the member first met a recovery by an older version, which has no time. Not told to others.
   int64_t met_recovery_ms = 0;
+  raft::LogOutline outline = {};  // empty if the database is broken
+  bool is_contradicted = false;   // as in raft::Core; not told to others
+  Rollback rollback = Rollback::kNone;
+  bool has_acknowledged =
+      false;  // an operator knows of the rollback or restore that began the history
 };
 
 // Holds what was learned at one peer URL.
@@ -84,6 +103,7 @@ struct Peer {
   std::optional<wal::FirstStartAnswer> first_start;
   // Why an answer is missing. kFailedPrecondition means that the node has refused the call.
   Status failure;
+  Rollback without_data = Rollback::kNone;  // what a node says in place of a standing
 
   bool has_majority() const { return !members.empty(); }
 };
@@ -122,12 +142,14 @@ struct DirectoryFacts {
   bool may_be_given_up = false;
   std::optional<datadir::RecoverRequest> recover_request;
   bool was_forced = false;  // --force-new-cluster has been carried out
+  datadir::RollbackChoice rollback;
   // For kEmpty: its random id, and whether all founders have already agreed to start with it.
   uint64_t id = 0;
   bool is_founder = false;
   std::optional<PreparedRestore> prepared;
 
   bool opens() const { return contents == Contents::kSound || contents == Contents::kDamaged; }
+  bool is_catching_up() const { return rollback.kind == datadir::RollbackChoice::Kind::kReplace; }
   bool has_data() const { return opens() || contents == Contents::kBroken; }
 };
 
@@ -152,6 +174,8 @@ struct Facts {
   int64_t now_ms = 0;     // since 1970
   int64_t waited_ms = 0;  // since the directory was inspected
   RestoreFacts restore;
+  // For a recovery. It is missing until a decision asks for it.
+  std::optional<StatusOr<std::optional<backup::NewerBackup>>> newer_backup;
 };
 
 }  // namespace raftkv::start

@@ -65,6 +65,7 @@ class Inspector {
             &facts_.known_urls);
     facts_.standing.met_recovery_ms = note_.met_recovery_ms;
     facts_.standing.peer_urls = flags_.peer_urls;
+    facts_.standing.is_contradicted = Marker(datadir::kContradictedMarker).has_value();
     facts_.standing.is_damaged = facts_.contents != Contents::kSound;
     return {std::move(facts_), std::move(data_)};
   }
@@ -79,6 +80,7 @@ class Inspector {
     note_ = ReadMemberNote(path, env_).value_or(MemberNote());
     facts_.standing.name = FirstLine(Marker(datadir::kMemberMarker).value_or(""));
     facts_.recover_request = datadir::ReadRecoverRequest(path, env_);
+    facts_.rollback = datadir::ReadRollbackChoice(path, env_);
     facts_.was_forced = Marker(datadir::kForcedMarker).has_value();
     AddUrls(absl::StrSplit(Marker(datadir::kGivenIdMarker).value_or(""), '\n', absl::SkipEmpty()),
             flags_.peer_urls, &facts_.known_urls);
@@ -105,7 +107,7 @@ class Inspector {
         [this](const char* name) {
           return datadir::PathExists(flags_.data_dir + "/" + name, env_);
         });
-    if (facts_.removal == Removal::kNone && !has_held_member) return;
+    if (facts_.removal == Removal::kNone && (!has_held_member || facts_.is_catching_up())) return;
     facts_.contents = Contents::kLost;
     if (facts_.removal != Removal::kNone) return;
     facts_.fault = {Code::kCorruption,
@@ -160,6 +162,7 @@ class Inspector {
     own.member = data_->engine->identity().node;
     own.history = recovered.history;
     own.last = wal::EndOf(recovered.log);
+    own.outline = {recovered.log.lineage, recovered.ReplayTo()};
     own.revision = recovered.kv_store->revision();
     if (AreDifferent(note_.history, note_.member, own.history, own.member)) note_ = {};
     facts_.may_be_given_up = note_.may_be_given_up;

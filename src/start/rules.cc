@@ -16,6 +16,13 @@ namespace {
 // it first met the survivor is then taken to have outlived the recovery.
 constexpr int64_t kRecentlyMs = 1000;
 
+// A rollback begins a history by itself, so it gives up nobody's writes.
+std::optional<HistoryBranch> FindRecoveryByOperator(const ClusterHistory& later,
+                                                    const ClusterHistory& earlier) {
+  const std::optional<HistoryBranch> branch = FindRecovery(later, earlier);
+  return branch && branch->is_rollback ? std::nullopt : branch;
+}
+
 }  // namespace
 
 const ClusterMember* FindMember(const Peer& cluster, const Urls& urls, bool removed) {
@@ -48,7 +55,8 @@ Urls UrlsOfOthers(const Membership& members, NodeId self, const Flags& flags) {
 }
 
 bool HoldsOtherHistory(const Standing& own, const Standing& other) {
-  return AreDifferent(own.history, own.member, other.history,
+  return raft::HaveForked(own.outline, other.outline) ||
+         AreDifferent(own.history, own.member, other.history,
                       other.knows_histories ? other.member : NodeId());
 }
 
@@ -62,20 +70,26 @@ Admission AdmitCaller(const Standing& own, const Standing& caller) {
       (Mutated(Mutation::kHistoryUnchecked) && own.history.cluster == caller.history.cluster)) {
     return Admission::kAdmitted;
   }
-  return FindRecovery(own.history, caller.history) ? Admission::kLeftOut : Admission::kOtherHistory;
+  return FindRecoveryByOperator(own.history, caller.history) ? Admission::kLeftOut
+                                                             : Admission::kOtherHistory;
 }
 
 std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Standing& other,
                                                  bool was_told) {
   if (!HoldsOtherHistory(own, other)) return std::nullopt;
-  if (other.knows_histories) return FindRecovery(other.history, own.history);
+  if (other.knows_histories) return FindRecoveryByOperator(other.history, own.history);
   return was_told ? std::optional(HistoryBranch{.is_recovery = true}) : std::nullopt;
 }
 
 bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Standing& own,
                  std::span<const Peer> peers, int64_t now_ms) {
   if (Mutated(Mutation::kLeftOutAlwaysHeals)) return false;
-  bool has_more = !datadir::IsAtLeastAsGood(recovery.position, own.last_write);
+  // The survivor had left this member's log before the recovery, so the operator has yet to choose.
+  if (own.is_contradicted) return true;
+  bool has_more = !datadir::IsAtLeastAsGood(recovery.position, own.last_write) ||
+                  (recovered.standing &&
+                   raft::DifferAt(own.outline.lineage, recovered.standing->outline.lineage,
+                                  own.last_write.index));
   int64_t worked_ms = own.worked_ms;
   for (const Peer& peer : peers) {
     if (!peer.standing || HoldsOtherHistory(own, *peer.standing)) continue;
@@ -155,7 +169,9 @@ std::string DescribeConflict(const Standing& own, const Standing& other) {
       "this node holds {}, but {} ({}) holds {}. Each may have writes that the other lacks, so "
       "neither is given up automatically. raftkvctl doctor shows the command for each choice",
       DescribeHistory(own.history), other.name, Join(other.peer_urls, ","),
-      DescribeHistory(other.history));
+      own.history.id == other.history.id && !own.history.id.none()
+          ? "other entries under that id, because one side was rolled back"
+          : DescribeHistory(other.history));
 }
 
 std::optional<std::string> FindRemoval(const Peer& cluster, const Standing& own,
@@ -169,7 +185,7 @@ std::optional<std::string> FindRemoval(const Peer& cluster, const Standing& own,
   }
   // A follower may have yet to get the addition. A cluster that lacks a committed one was rolled back,
   // and this member may have the last copy of some writes.
-  if (other.leader != other.member || is_in_own_state ||
+  if (other.leader != other.member || is_in_own_state || own.is_contradicted ||
       FindMember(cluster, own.peer_urls) == nullptr)
     return std::nullopt;
   return other.name +

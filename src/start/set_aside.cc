@@ -11,10 +11,16 @@ namespace raftkv::start {
 namespace {
 
 // What a member leaves behind beside its database.
-constexpr const char* kFilesOfMember[] = {
-    wal::kFenceFile,       wal::kFirstStartFile,         "token-uses",
-    kMemberNoteFile,       datadir::kRemovedMarker,      datadir::kDamagedMarker,
-    datadir::kSoundMarker, datadir::kRecoverRequestFile, datadir::kBackedUpMarker};
+constexpr const char* kFilesOfMember[] = {wal::kFenceFile,
+                                          wal::kFirstStartFile,
+                                          "token-uses",
+                                          kMemberNoteFile,
+                                          datadir::kRemovedMarker,
+                                          datadir::kDamagedMarker,
+                                          datadir::kSoundMarker,
+                                          datadir::kRecoverRequestFile,
+                                          datadir::kBackedUpMarker,
+                                          datadir::kContradictedMarker};
 
 std::string UnfinishedAside(const std::string& data_dir) {
   return data_dir + "/" + datadir::kSetAsidePrefix + "unfinished";
@@ -68,8 +74,8 @@ Status MoveAll(const std::string& data_dir, int64_t now_ms, rocksdb::Env* env) {
 Status ExplainUnfinishedMove(const Status& moved) {
   if (moved.ok()) return moved;
   return moved.WithMessage(
-      "the cluster has a new member in this one's place, but the old files are not all set "
-      "aside: " +
+      "the cluster has a new member in this one's place, or a newer backup, but the old files are "
+      "not all set aside: " +
       moved.message() + ". Correct that and start the node again; it goes on from there");
 }
 

@@ -74,6 +74,11 @@ StatusOr<bool> Starter::CarryOut() {
     case Action::kFindBackup:
       FindBackup();
       return true;
+    case Action::kCompareBackup:
+      CompareBackup();
+      return true;
+    case Action::kSetAside:
+      return go_on(SetAsideForRestore());
     case Action::kOffer:
       Offer(decision_.offer);
       return true;
@@ -88,7 +93,7 @@ StatusOr<bool> Starter::CarryOut() {
     case Action::kHeal:
       return Heal(peers.at(decision_.peer));
     case Action::kForce:
-      return go_on(Force());
+      return CatchUpFromBackup() ? true : go_on(Force());
     case Action::kDeclineRecovery:
       return go_on(DeclineRecovery({decision_.code, decision_.why}));
     case Action::kConvert:
@@ -176,11 +181,13 @@ Status Starter::ClaimAndInspect() {
   facts_.directory.id = first_start_->Answer(flags.id).directory;
   facts_.directory.is_founder = first_start_->may_start();
   if (flags.restore.if_empty) Offer(wal::RestoreOffer{0, "has not looked for a backup yet"});
-  return host_->AnswerFounders(first_start_.get());
+  return host_->AnswerFounders(first_start_.get(), facts_.directory.is_catching_up()
+                                                       ? Rollback::kSetAside
+                                                       : Rollback::kEmpty);
 }
 
 void Starter::CloseDirectory() {
-  if (first_start_) (void)host_->AnswerFounders(nullptr);
+  if (first_start_) (void)host_->AnswerFounders(nullptr, Rollback::kNone);
   first_start_.reset();
   data_.reset();
   is_inspected_ = false;
@@ -316,6 +323,7 @@ bool Starter::Heal(const Peer& cluster) {
 
 Status Starter::DeclineRecovery(const Status& refusal) {
   facts_.directory.recover_request.reset();
+  facts_.newer_backup.reset();
   facts_.peers.reset();
   return datadir::AnswerRecoverRequest(facts_.flags.data_dir, refusal, env_);
 }
@@ -332,16 +340,21 @@ Status Starter::Force() {
                                               raftkv::Join(others, "\n") + "\n", env_));
   RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(flags.data_dir, datadir::kRemovedMarker, env_));
   const datadir::ForceOptions force{
-      ClusterId(world_->Random()), flags.peer_urls, request && request->keeps_revisions,
+      ClusterId(world_->Random()),
+      flags.peer_urls,
+      request && request->keeps_revisions,
       std::chrono::system_clock::time_point(std::chrono::milliseconds(world_->WallMs())),
-      HistoryId(world_->Random())};
+      HistoryId(world_->Random()),
+      backup_revision_};
   if (Status forced = datadir::ForceNewCluster(data_->engine.get(), &data_->recovered, force);
       !forced.ok()) {
     if (request) RAFTKV_RETURN_IF_ERROR(DeclineRecovery(forced));
     return forced.WithMessage("no new cluster was made: " + forced.message());
   }
-  std::string report = flags.name + " is now a cluster of one member.\n" +
-                       datadir::DescribeLoss(*survivor, force.keeps_revisions);
+  std::string report =
+      flags.name + " is now a cluster of one member.\n" + backup_report_.value_or("");
+  if (!survivor->IsOnlyVoter() || backup_revision_ == 0)
+    report += datadir::DescribeLoss(*survivor, force.keeps_revisions);
   if (!survivor->IsOnlyVoter()) {
     report +=
         "To bring the other members back, start them with --heal: " + raftkv::Join(others, ", ") +
@@ -352,6 +365,7 @@ Status Starter::Force() {
   }
   CloseDirectory();
   has_forced_ = true;
+  RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(flags.data_dir, datadir::kContradictedMarker, env_));
   if (request) RAFTKV_RETURN_IF_ERROR(datadir::AnswerRecoverRequest(flags.data_dir, report, env_));
   if (!flags.forces_new_cluster) return Status::Ok();
   return datadir::WriteMarker(flags.data_dir, datadir::kForcedMarker, "\n", env_);
@@ -375,6 +389,8 @@ StatusOr<std::unique_ptr<Started>> Starter::Open() {
                flags.members.size());
   }
   RAFTKV_RETURN_IF_ERROR(DiscardRestore());
+  if (facts_.directory.is_catching_up())
+    RAFTKV_RETURN_IF_ERROR(datadir::WriteRollbackChoice(flags.data_dir, {}, env_));
   for (const char* marker : {datadir::kRemovedMarker, datadir::kSoundMarker}) {
     RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(flags.data_dir, marker, env_));
   }

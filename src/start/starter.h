@@ -24,17 +24,20 @@ class StartHost {
   virtual ~StartHost() = default;
 
   // Makes and locks the data directory, and returns the flags as they apply to it. Returns nothing
-  // if the directory holds etcd's data, and is then called again after ConvertEtcdData.
+  // if the directory holds etcd's data, and is then called again after ConvertEtcdData. It is also
+  // called again after the data was set aside for a restore.
   virtual StatusOr<std::optional<Flags>> ClaimDirectory() = 0;
   virtual Status ConvertEtcdData() = 0;
-  // Answers the other founders from `record`, until it is called with null.
-  virtual Status AnswerFounders(const wal::FirstStart* record) = 0;
+  // Answers the other founders from `record`, until it is called with null. Other askers get `state`.
+  virtual Status AnswerFounders(const wal::FirstStart* record, Rollback state) = 0;
   // Returns the peer URLs that DNS has, if the node is told to look there.
   virtual Urls DiscoverPeers() = 0;
   // Describes the backups that may be of this node's cluster.
   virtual StatusOr<std::vector<std::string>> ListBackups() = 0;
   // Returns the backup's place, unless its disk seems to be missing.
   virtual StatusOr<backup::Place*> ReachBackup() = 0;
+  // Works like backup::ReadAllEnds, but gives up after a few seconds.
+  virtual StatusOr<std::vector<backup::Series>> ReadBackupEnds(ClusterId cluster) = 0;
   // These two are for showing progress.
   virtual void OnDecision(const Decision& /*decision*/) {}
   virtual void OnBackupRead(uint64_t /*bytes*/) {}
@@ -90,6 +93,11 @@ class Starter {
   Status BuildRestore(const backup::LostBackup& found);
   Status DiscardRestore();
   Status Restore();
+  Status SetAsideForRestore();
+  StatusOr<backup::RebuildOptions> MakeRoomToRebuild();
+  void CompareBackup();
+  // Returns whether it has closed the directory, which must then be inspected again.
+  bool CatchUpFromBackup();
 
   StartHost* const host_;
   Surroundings* const world_;
@@ -100,6 +108,9 @@ class Starter {
   bool is_claimed_ = false;
   bool is_inspected_ = false;
   bool has_forced_ = false;
+  // What a recovery has found in the backup.
+  std::optional<std::string> backup_report_;
+  int64_t backup_revision_ = 0;
   int64_t inspected_ms_ = 0;
   Facts facts_;
   std::optional<datadir::Directory> data_;

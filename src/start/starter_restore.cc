@@ -1,11 +1,13 @@
-// The Starter's actions for --restore-if-empty. decide_restore.h explains their order.
+// The Starter's actions that read the backup. decide_restore.h explains their order for --restore-if-empty.
 #include <algorithm>
 #include <sstream>
 
 #include "backup/rebuild.h"
 #include "common/log.h"
 #include "datadir/markers.h"
+#include "start/catch_up.h"
 #include "start/decide_restore.h"
+#include "start/set_aside.h"
 #include "start/starter.h"
 #include "store/snapshot/restore.h"
 
@@ -94,20 +96,28 @@ Status Starter::DiscardRestore() {
   return store::RemoveTree(folder, env_);
 }
 
-Status Starter::BuildRestore(const backup::LostBackup& found) {
+StatusOr<backup::RebuildOptions> Starter::MakeRoomToRebuild() {
   const Flags& flags = facts_.flags;
   const std::string folder = RestoreFolder(flags);
   RAFTKV_RETURN_IF_ERROR(DiscardRestore());
   RAFTKV_RETURN_IF_ERROR(
       store::FromRocksDb(datadir::EnvOrDefault(env_)->CreateDir(folder), "making " + folder));
   RAFTKV_RETURN_IF_ERROR(store::SyncDirectory(flags.data_dir, env_));
-  RAFTKV_ASSIGN_OR_RETURN(backup::Place* const place, host_->ReachBackup());
+
   backup::RebuildOptions rebuild{folder + "/scratch"};
   rebuild.engine.env = env_;
   rebuild.engine.block_cache_bytes = engine_.block_cache_bytes;
   rebuild.engine.kv_memtable_bytes = engine_.kv_memtable_bytes;
   rebuild.engine.open_tables_max = engine_.open_tables_max;
   rebuild.on_read = [this](uint64_t bytes) { host_->OnBackupRead(bytes); };
+  return rebuild;
+}
+
+Status Starter::BuildRestore(const backup::LostBackup& found) {
+  const Flags& flags = facts_.flags;
+  const std::string folder = RestoreFolder(flags);
+  RAFTKV_ASSIGN_OR_RETURN(const backup::RebuildOptions rebuild, MakeRoomToRebuild());
+  RAFTKV_ASSIGN_OR_RETURN(backup::Place* const place, host_->ReachBackup());
   RAFTKV_ASSIGN_OR_RETURN(const backup::RestoredMoment moment,
                           backup::RestoreLostBackup(place, found, flags.restore.to, rebuild,
                                                     NewMemberOptions(facts_, rebuild.engine)));
@@ -136,10 +146,78 @@ Status Starter::PrepareRestore() {
 Status Starter::Restore() {
   const Flags& flags = facts_.flags;
   const std::string folder = RestoreFolder(flags);
+  const HistoryId history = facts_.directory.prepared.value_or(PreparedRestore()).moment.history;
+  RAFTKV_RETURN_IF_ERROR(
+      datadir::WriteMarker(flags.data_dir, datadir::kRestoredMarker,
+                           fmt::format("{} {} {:d}\n", history.value(), world_->WallMs(),
+                                       facts_.directory.is_catching_up()),
+                           env_));
   CloseDirectory();
   RAFTKV_RETURN_IF_ERROR(
       store::RenameNew(datadir::DatabasePath(folder), datadir::DatabasePath(flags.data_dir), env_));
   return store::SyncDirectory(folder, env_);
+}
+
+Status Starter::SetAsideForRestore() {
+  CloseDirectory();
+  is_claimed_ = false;
+  return SetAside(facts_.flags.data_dir, world_->WallMs(), env_);
+}
+
+void Starter::CompareBackup() {
+  const Standing& own = facts_.directory.standing;
+  const backup::OwnLog log{own.history,
+                           {facts_.directory.membership, own.member, own.peer_urls},
+                           own.outline,
+                           own.last.index,
+                           own.last_write.index};
+  const StatusOr<std::vector<backup::Series>> all = host_->ReadBackupEnds(own.history.cluster);
+  if (!all.ok()) {
+    facts_.newer_backup.emplace(all.status());
+    return;
+  }
+  const std::optional<backup::NewerBackup> newer = backup::FindNewerBackup(log, *all);
+  const auto may_have_more = [&log](const backup::Series& series) {
+    return !series.has_label && series.cluster == log.history.cluster &&
+           series.committed() > log.last;
+  };
+  if (!newer && (std::ranges::any_of(*all, may_have_more) ||
+                 std::ranges::count(*all, own.history.id, &backup::Series::id) == 0)) {
+    facts_.newer_backup.emplace(Status(
+        Code::kNotFound, "this cluster's newest series is missing there, or has another key"));
+  } else {
+    facts_.newer_backup.emplace(newer);
+  }
+}
+
+bool Starter::CatchUpFromBackup() {
+  if (backup_report_ || !facts_.newer_backup || !data_) return false;
+  const auto& compared = *facts_.newer_backup;
+  if (!compared.ok()) {
+    backup_report_ =
+        "The backup can't be read, and may have newer writes: " + compared.status().message() +
+        "\n";
+    return false;
+  }
+  const std::optional<backup::NewerBackup>& newer = *compared;
+  if (!newer || !newer->is_owned) return false;
+  backup_revision_ = newer->revision;
+
+  const auto catch_up = [&](const backup::Series& series, datadir::Directory* data) -> Status {
+    if (facts_.directory.rollback.kind == datadir::RollbackChoice::Kind::kAccept)
+      return {Code::kCancelled, "raftkvctl rollback accept has given them up"};
+    RAFTKV_ASSIGN_OR_RETURN(backup::Place* const place, host_->ReachBackup());
+    RAFTKV_ASSIGN_OR_RETURN(const backup::RebuildOptions rebuild, MakeRoomToRebuild());
+    return CatchUp(place, series, rebuild, data);
+  };
+  const Status taken = catch_up(newer->series.front(), &*data_);
+  backup_report_ =
+      taken.ok() ? "It has taken the newer writes from the backup: " + newer->Describe() + ".\n"
+                 : "The backup has newer writes in " + newer->Describe() +
+                       ", but not all were taken: " + taken.message() +
+                       ". raftkvctl undo and backup restore can still read them.\n";
+  CloseDirectory();
+  return true;
 }
 
 }  // namespace raftkv::start

@@ -46,6 +46,7 @@ Supervisor::Supervisor(const Started& started, RunningMember* member, Surroundin
       env_(env),
       started_ms_(world->SteadyMs()),
       fresh_id_(world->Random()),
+      rollbacks_(started, member, world, env),
       note_(started.note),
       // A lost member should hear of a recovery before it elects a leader with other lost ones.
       must_look_(flags_.heals),
@@ -59,6 +60,8 @@ std::optional<std::string> Supervisor::Step() {
   if (!view.leader.none() && !first_leader_ms_) first_leader_ms_ = now_ms;
   if (std::exchange(note_.history, view.history) != view.history) SaveNote();
   NoteDamage(view);
+  NoteContradiction(view);
+  if (auto reason = rollbacks_.Watch()) return reason;
   HealIfDue(view);
   if (auto reason = LookForRequest(view)) return reason;
   if (auto reason = LookForOriginal(view)) return reason;
@@ -74,10 +77,12 @@ std::optional<std::string> Supervisor::Step() {
       !recovered_.former.ids.empty() &&
       UrlsToAsk(view) != UrlsOfOthers(view.membership, started_.standing.member, flags_);
   // A learner calls nobody by itself, so no refusal would tell it that it is no longer wanted.
+  // Nor is a voter told if old copies don't know it as a member.
   const bool is_forgotten =
-      view.leader.none() && !view.membership.IsVoter(started_.standing.member);
-  const bool is_due =
-      now_ms >= next_look_ms_ && (misses_former || is_forgotten || !ForeignNodes().empty());
+      view.leader.none() && (!view.membership.IsVoter(started_.standing.member) ||
+                             now_ms - started_ms_ >= kFormerLookIntervalMs);
+  const bool is_due = now_ms >= next_look_ms_ && (misses_former || is_forgotten ||
+                                                  view.is_contradicted || !ForeignNodes().empty());
   if (must_look_.exchange(false) || is_due) return LookAtOtherHistories(view);
   CompareClocks(view);
   CompareCalendar();
@@ -91,6 +96,9 @@ Standing Supervisor::StandingAt(const MemberView& view) const {
   own.history = view.history;
   own.leader = view.leader;
   own.last = view.last;
+  own.outline = {view.lineage, view.commit};
+  own.is_contradicted = view.is_contradicted;
+  rollbacks_.AddTo(&own);
   own.revision = state.revision();
   own.is_damaged =
       own.is_damaged || state.damaged_reads() > 0 || state.raised_alarms().self_corrupt;
@@ -137,6 +145,7 @@ void Supervisor::NoteDamage(const MemberView& view) {
 }
 
 void Supervisor::OnCleanStop() {
+  NoteContradiction(member_->View());
   if (!flags_.heals || started_.standing.is_damaged || recovered_.kv_store->damaged_reads() > 0) {
     return;
   }
@@ -293,6 +302,14 @@ void Supervisor::NoteUndatedRecovery(const Standing& own, std::span<const Standi
 
 // --- Other histories ------------------------------------------------------------------------------
 
+void Supervisor::NoteContradiction(const MemberView& view) {
+  if (std::exchange(contradictions_, view.contradictions) != view.contradictions) must_look_ = true;
+  if (std::exchange(has_noted_contradiction_, view.is_contradicted) == view.is_contradicted) return;
+  LogIfFailed(view.is_contradicted
+                  ? datadir::WriteMarker(flags_.data_dir, datadir::kContradictedMarker, "\n", env_)
+                  : datadir::RemoveMarker(flags_.data_dir, datadir::kContradictedMarker, env_));
+}
+
 void Supervisor::OnRefusal(bool is_left_out) {
   if (is_left_out) was_told_left_out_ = true;
   must_look_ = true;
@@ -363,7 +380,8 @@ std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& vi
   }
   const std::vector<Standing> foreign = ForeignNodes();
   const int64_t now_ms = world_->SteadyMs();
-  next_look_ms_ = now_ms + (foreign.empty() ? kFormerLookIntervalMs : kConflictLookIntervalMs);
+  next_look_ms_ = now_ms + (foreign.empty() && !view.is_contradicted ? kFormerLookIntervalMs
+                                                                     : kConflictLookIntervalMs);
   if (foreign.empty()) return std::nullopt;
   NoteUndatedRecovery(StandingAt(view), foreign);
   NoteWork(view);

@@ -14,32 +14,10 @@
 #include <string>
 #include <vector>
 
+#include "start/rollback_guard.h"
 #include "start/starter.h"
 
 namespace raftkv::start {
-
-// Holds the state of a running member at one moment.
-struct MemberView {
-  ClusterHistory history;
-  Membership membership;
-  NodeId leader;
-  Index first;
-  LogPosition last;
-  Index commit;
-  Index held_by_all;
-  std::optional<uint64_t> cluster_ms;  // by the clock that stamps entries
-};
-
-class RunningMember {
- public:
-  virtual ~RunningMember() = default;
-
-  // Must not block, and must be thread-safe.
-  virtual MemberView View() const = 0;
-  // Passes a read barrier. Returns false if that takes more than a few seconds.
-  virtual bool ConfirmMajority() = 0;
-  virtual void TransferLeadership(NodeId to) = 0;
-};
 
 class Supervisor {
  public:
@@ -54,6 +32,9 @@ class Supervisor {
   void OnCleanStop();
 
   // The rest is thread-safe, and only OnRemoved waits for the disk.
+
+  RollbackGuard& rollbacks() { return rollbacks_; }
+  const RollbackGuard& rollbacks() const { return rollbacks_; }
 
   // Marks the directory of a removed member, so that it does not run under its id again.
   void OnRemoved(const std::string& reason) const;
@@ -83,6 +64,7 @@ class Supervisor {
   void NoteWork(const MemberView& view);
   void NoteUndatedRecovery(const Standing& own, std::span<const Standing> foreign);
   void NoteDamage(const MemberView& view);
+  void NoteContradiction(const MemberView& view);
   void HealIfDue(const MemberView& view);
   std::optional<std::string> LookForOriginal(const MemberView& view);
   std::optional<std::string> LookForRequest(const MemberView& view);
@@ -97,11 +79,14 @@ class Supervisor {
   rocksdb::Env* const env_;
   const int64_t started_ms_;
   const NodeId fresh_id_;
+  RollbackGuard rollbacks_;
 
   MemberNote note_;
   bool has_noted_damage_ = false;
   bool has_noted_soundness_ = false;
   bool has_noted_conflict_ = false;
+  bool has_noted_contradiction_ = recovered_.is_contradicted;
+  uint64_t contradictions_ = 0;
   bool has_logged_heal_wait_ = false;
   std::optional<int64_t> first_leader_ms_;
   std::optional<Index> lagging_at_;

@@ -11,6 +11,8 @@
 namespace raftkv::wal {
 namespace {
 
+constexpr uint8_t kLineageVersion = 1;
+
 Status Damaged(const std::string& what, const std::string& why) {
   return Status(Code::kCorruption, what + " " + why);
 }
@@ -143,6 +145,21 @@ StatusOr<LogPosition> DecodeLogStart(std::string_view record) {
     return Damaged("the log start record", "has the wrong size");
   }
   return LogPosition{Index(index), Term(term)};
+}
+
+std::string EncodeLineageRecord(const raft::Lineage& lineage) {
+  std::string record = static_cast<char>(kLineageVersion) + lineage.Encode();
+  Seal(kLineageKey, &record);
+  return record;
+}
+
+StatusOr<raft::Lineage> DecodeLineageRecord(std::string_view record) {
+  const std::string what = "the lineage record";
+  std::string_view body;
+  RAFTKV_RETURN_IF_ERROR(OpenRecord(what, kLineageKey, record, kLineageVersion, &body));
+  const std::optional<raft::Lineage> lineage = raft::Lineage::Decode(body);
+  if (!lineage) return Damaged(what, "is malformed");
+  return *lineage;
 }
 
 }  // namespace raftkv::wal

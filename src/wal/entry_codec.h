@@ -19,6 +19,7 @@
 #include "common/membership.h"
 #include "common/status.h"
 #include "common/types.h"
+#include "raft/lineage.h"
 
 namespace raftkv::wal {
 
@@ -64,5 +65,8 @@ StatusOr<Membership> DecodeMembershipRecord(std::string_view record);
 // Encode and decode the position just before the log's first entry.
 std::string EncodeLogStart(const LogPosition& before_first);
 StatusOr<LogPosition> DecodeLogStart(std::string_view record);
+
+std::string EncodeLineageRecord(const raft::Lineage& lineage);
+StatusOr<raft::Lineage> DecodeLineageRecord(std::string_view record);
 
 }  // namespace raftkv::wal

@@ -17,6 +17,8 @@ inline constexpr std::string_view kMembershipKey = "membership";
 inline constexpr std::string_view kLogStartKey = "log_start";
 // The clusters that this member has left by force (datadir/force_new_cluster.h).
 inline constexpr std::string_view kFormerClustersKey = "former_clusters";
+// The ids of the terms along the log (raft/lineage.h). Older versions leave it as it is.
+inline constexpr std::string_view kLineageKey = "lineage";
 
 inline constexpr size_t kLogKeyBytes = 8;
 

@@ -37,6 +37,14 @@ StatusOr<std::string> ReadMeta(store::Engine* engine, std::string_view key) {
   return record;
 }
 
+StatusOr<raft::Lineage> ReadLineage(store::Engine* engine) {
+  std::string record;
+  const rocksdb::Status status = engine->db()->Get({}, engine->raft_meta(), kLineageKey, &record);
+  if (status.IsNotFound()) return raft::Lineage();
+  RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(status, "reading the lineage"));
+  return DecodeLineageRecord(record);
+}
+
 }  // namespace
 
 LogPosition EndOf(const RecoveredLog& log) {
@@ -52,6 +60,7 @@ raft::PersistentState StartingState(const RecoveredLog& log, const LogPosition& 
   state.last = log.last;
   state.before_first = log.before_first;
   state.terms = log.terms;
+  state.lineage = log.lineage;
   state.applied = applied;
   return state;
 }
@@ -73,6 +82,8 @@ StatusOr<RecoveredLog> LogStore::Recover(const std::stop_token& stop, const OnCo
   RAFTKV_ASSIGN_OR_RETURN(const std::string log_start, ReadMeta(engine_, kLogStartKey));
   RAFTKV_ASSIGN_OR_RETURN(log.before_first, DecodeLogStart(log_start));
   RAFTKV_RETURN_IF_ERROR(RecoverEntries(stop, on_command, &log));
+  RAFTKV_ASSIGN_OR_RETURN(const raft::Lineage stored, ReadLineage(engine_));
+  log.lineage = stored.FittedTo(log.before_first, log.terms);
 
   // The writer puts entries and hard state of one task into one batch, hard state never behind.
   const Term last_term = EndOf(log).term;
@@ -236,6 +247,11 @@ Status LogStore::AddToBatch(const raft::AppendTask& task, rocksdb::WriteBatch* b
       return store::FromRocksDb(added, "adding " + Name(entry.index) + " to a batch");
     }
     last_ = entry.index;
+  }
+  if (task.lineage) {
+    RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(
+        batch->Put(engine_->raft_meta(), kLineageKey, EncodeLineageRecord(*task.lineage)),
+        "adding the lineage to a batch"));
   }
   if (!task.hard_state) return Status::Ok();
   RAFTKV_CHECK(hard_state_.commit <= last_, "the commit index is past the log's end");

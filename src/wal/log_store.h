@@ -31,6 +31,7 @@ struct RecoveredLog {
   LogPosition before_first;  // 0 if the log was never cut
   std::vector<raft::TermRun> terms;
   uint64_t bytes = 0;  // the size of all payloads
+  raft::Lineage lineage = {};
 };
 
 // Returns where the log ends: the position of its last entry, or if it is empty, the position at

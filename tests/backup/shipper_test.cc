@@ -257,14 +257,32 @@ TEST(Histories, ANodeLeavesTheSeriesThatItsCloneHasContinued) {
   }
 }
 
+TEST(Histories, ALeaderThatComesBackWithItsMemoryReportsTheRollback) {
+  Shipping s;
+  s.terms = s.terms.With({Index(1), Term(1), 11});
+  s.Put();
+  s.Copy();
+  Shipper frozen = *s.shipper;
+  const store::AppliedRecord frozen_at = s.applied;
+  s.Put();
+  s.Put();
+  s.Copy();
+  s.entries.resize(1);
+  s.applied = frozen_at;
+  s.Put();
+  EXPECT_EQ(frozen.ShipAndMark(s.applied, s.clock_ms).status().code(), Code::kCancelled);
+  EXPECT_EQ(frozen.TakeRollback(), 4);
+}
+
 TEST(Histories, AStartFindsBackupsByClusterIdOrAddress) {
   Shipping s;
   const auto count = [&s](ClusterId cluster, const std::string& url) {
     return FindBackupsOf(&s.place, cluster, {url})->size();
   };
   s.Put();
-  ASSERT_EQ(s.Round(), Status::Ok());
   EXPECT_EQ(count(kCluster, s.peer_url), 0u);
+  ASSERT_EQ(s.Round(), Status::Ok());
+  EXPECT_EQ(count(kCluster, s.peer_url), 1u);  // its full copy may be on its way
   s.Copy();
   s.CutLogBeyondBackup();
   s.Copy();

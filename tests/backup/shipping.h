@@ -36,6 +36,7 @@ struct Shipping final : ShipperSource, raft::LogReader {
     members.info[NodeId(1)].peer_urls = {peer_url};
     return members;
   }
+  raft::Lineage lineage() const override { return terms; }
   StatusOr<Index> CatchUp() override { return applied.position.index; }
   uint64_t Random() override { return ++unique; }
   Status Read(Index from, Index to, uint64_t bytes_max, std::vector<Entry>* out) const override {
@@ -126,6 +127,8 @@ struct Shipping final : ShipperSource, raft::LogReader {
     ASSERT_EQ(Tidy(), Status::Ok());
   }
   std::vector<ForeignSeries> Foreign() { return FindForeignSeries(Own(), Others()); }
+
+  raft::Lineage terms;
 
   store::Calendar notes;
   ClusterHistory own_history{HistoryId(1), kCluster};

@@ -6,8 +6,7 @@
 namespace raftkv::sim {
 namespace {
 
-RunSummary ExpectBadDayToPass(uint64_t seed) {
-  const PlanLimits limits{.is_bad_day = true};
+RunSummary ExpectBadDayToPass(uint64_t seed, const PlanLimits& limits = {.is_bad_day = true}) {
   const RunResult result = RunApart(MakePlan(seed, limits), /*trace=*/false);
   EXPECT_EQ(result.outcome, Outcome::kOk)
       << result.message << "\n  replay: build/release/bin/raftkv-sim "
@@ -22,6 +21,17 @@ TEST(SimBadDaysTest, FixedSeedsPassAndHaveEveryKindOfEvent) {
     EXPECT_GT(all.bad_days[i], 0u) << kEventNames[i];
   }
   EXPECT_GT(all.snapshots, 0u);
+}
+
+TEST(SimBadDaysTest, FixedSeedsPassWithOldCopies) {
+  RunSummary all;
+  for (uint64_t seed = 1; seed <= 20; ++seed)
+    all.Add(ExpectBadDayToPass(seed, {.has_old_copies = true}));
+  for (const Event event :
+       {Event::kOldCopy, Event::kMissingVolumes, Event::kTotalLoss, Event::kMemberHeal}) {
+    EXPECT_GT(all.bad_days[static_cast<size_t>(event)], 0u)
+        << kEventNames[static_cast<size_t>(event)];
+  }
 }
 
 TEST(SimBadDaysTest, ASeedAlwaysGivesTheSameRun) {

@@ -14,6 +14,8 @@ namespace raftkv {
 namespace {
 
 constexpr uint8_t kClusterHistoryVersion = 1;
+// Older versions read this as a recovery.
+constexpr char kRollbackByte = 2;
 // A history travels in the header of calls, so its size is bounded.
 constexpr size_t kAncestorsMax = 16;
 
@@ -41,6 +43,14 @@ bool PosesAsFounder(const ClusterHistory& own, NodeId member, const ClusterHisto
          own.founders.empty();
 }
 
+bool DifferOnlyByRollbacks(const ClusterHistory& a, const ClusterHistory& b) {
+  for (const HistoryBranch& branch : a.ancestors) {
+    if (!branch.is_rollback) break;
+    if (branch.id == b.id || IsRollbackOf(b, branch.id)) return true;
+  }
+  return IsRollbackOf(b, a.id);
+}
+
 bool ConsumeBranch(std::string_view* in, HistoryBranch* branch) {
   uint64_t id = 0, cluster = 0, index = 0, term = 0, revision = 0, time_ms = 0;
   uint8_t is_recovery = 0;
@@ -53,7 +63,8 @@ bool ConsumeBranch(std::string_view* in, HistoryBranch* branch) {
              {Index(index), Term(term)},
              static_cast<int64_t>(revision),
              static_cast<int64_t>(time_ms),
-             is_recovery != 0};
+             is_recovery != 0,
+             is_recovery == kRollbackByte};
   return is_whole;
 }
 
@@ -85,10 +96,36 @@ ClusterHistory RecoveredHistory(const ClusterHistory& parent, LogPosition positi
           AncestorsWith(branch, parent.ancestors)};
 }
 
+ClusterHistory RolledBackHistory(const ClusterHistory& parent, LogPosition position,
+                                 int64_t revision, int64_t time_ms, HistoryId id) {
+  ClusterHistory history = RecoveredHistory(parent, position, time_ms, parent.cluster, id);
+  history.ancestors.front().revision = revision;
+  history.ancestors.front().is_rollback = true;
+  return history;
+}
+
+bool IsRollbackOf(const ClusterHistory& later, HistoryId earlier) {
+  for (const HistoryBranch& branch : later.ancestors) {
+    if (!branch.is_rollback) break;
+    if (branch.id == earlier) return true;
+  }
+  return false;
+}
+
+bool FollowsRollback(const ClusterHistory& own, const ClusterHistory& published) {
+  if (IsRollbackOf(published, own.id)) return true;
+  if (!DifferOnlyByRollbacks(own, published) || IsRollbackOf(own, published.id)) return false;
+  // Two leaders in a row may each have begun a history. All members choose the later one.
+  const auto order = [](const ClusterHistory& history) {
+    return std::pair(history.ancestors.front().position.term, history.id);
+  };
+  return order(published) > order(own);
+}
+
 bool AreDifferent(const ClusterHistory& a, NodeId a_member, const ClusterHistory& b,
                   NodeId b_member) {
   if (!a.cluster.none() && !b.cluster.none() && a.cluster != b.cluster) return true;
-  if (!a.id.none() && !b.id.none()) return a.id != b.id;
+  if (!a.id.none() && !b.id.none()) return a.id != b.id && !DifferOnlyByRollbacks(a, b);
   return a.id_holders.contains(b_member) || b.id_holders.contains(a_member) ||
          HaveDifferentFounders(a, b) || PosesAsFounder(a, a_member, b) ||
          PosesAsFounder(b, b_member, a);
@@ -111,7 +148,8 @@ void KeepNewestHistory(ClusterId cluster, std::string_view published,
                        std::optional<ClusterHistory>* newest) {
   StatusOr<ClusterHistory> history = DecodeClusterHistory(published);
   if (!history.ok() || history->id.none() || history->cluster != cluster) return;
-  if (!*newest || FindRecovery(*history, **newest)) *newest = *std::move(history);
+  if (!*newest || FindRecovery(*history, **newest) || FollowsRollback(**newest, *history))
+    *newest = *std::move(history);
 }
 
 std::string HistoryIdText(HistoryId id) {
@@ -122,7 +160,7 @@ std::string DescribeHistory(const ClusterHistory& history) {
   std::string text = "history " + HistoryIdText(history.id);
   if (history.ancestors.empty()) return text;
   const HistoryBranch& parent = history.ancestors.front();
-  text += parent.is_recovery ? ", recovered" : ", restored";
+  text += parent.is_rollback ? ", rolled back" : parent.is_recovery ? ", recovered" : ", restored";
   if (!parent.id.none()) text += " from " + HistoryIdText(parent.id);
   if (parent.revision != 0) return text + fmt::format(" at revision {}", parent.revision);
   if (parent.position.index.none()) return text;
@@ -147,7 +185,7 @@ std::string EncodeClusterHistory(const ClusterHistory& history) {
     AppendVarint(&record, branch.position.term.value());
     AppendVarint(&record, static_cast<uint64_t>(branch.revision));
     AppendVarint(&record, static_cast<uint64_t>(branch.time_ms));
-    record.push_back(static_cast<char>(branch.is_recovery));
+    record.push_back(branch.is_rollback ? kRollbackByte : static_cast<char>(branch.is_recovery));
   }
   if (!history.id_holders.empty()) AppendVarint(&record, history.id_holders.size());
   for (const NodeId member : history.id_holders) AppendLittleEndian64(&record, member.value());

@@ -36,6 +36,8 @@ struct HistoryBranch {
   int64_t revision = 0;  // 0: not known
   int64_t time_ms = 0;   // when a recovery was made, since 1970; 0: not known, or a restore
   bool is_recovery = false;
+  // A kind of recovery: all members went on from old copies of their data, with their log and ids.
+  bool is_rollback = false;
 
   bool operator==(const HistoryBranch&) const = default;
 };
@@ -65,8 +67,18 @@ ClusterHistory RestoredHistory(const ClusterHistory& parent, LogPosition positio
 ClusterHistory RecoveredHistory(const ClusterHistory& parent, LogPosition position, int64_t time_ms,
                                 ClusterId cluster, HistoryId id);
 
+ClusterHistory RolledBackHistory(const ClusterHistory& parent, LogPosition position,
+                                 int64_t revision, int64_t time_ms, HistoryId id);
+
+// Returns whether one or more rollbacks, and nothing else, lead from `earlier` to `later`.
+bool IsRollbackOf(const ClusterHistory& later, HistoryId earlier);
+
+// Returns whether a member of `own` takes `published` as its history when it finds that in its log.
+bool FollowsRollback(const ClusterHistory& own, const ClusterHistory& published);
+
 // Returns true if the members `a_member` and `b_member` are certain to hold different histories.
-// False proves nothing unless both have ids.
+// False proves nothing unless both have ids. Members learn of a rollback through the log, so
+// it is left to Raft to keep those histories apart (raft/lineage.h).
 bool AreDifferent(const ClusterHistory& a, NodeId a_member, const ClusterHistory& b,
                   NodeId b_member);
 

@@ -18,7 +18,8 @@ class SharedHistory {
   }
   void Set(ClusterHistory history) {
     const std::lock_guard lock(mutex_);
-    history_ = std::move(history);
+    // Another thread may have begun a new history since the caller read this one.
+    if (!FollowsRollback(history, history_)) history_ = std::move(history);
   }
 
  private:

@@ -203,10 +203,11 @@ void ClusterApi::BackUp(raftkvpb::BackUpRequest request, const RequestContext& c
           "the leader keeps no continuous backup; start all members with --backup-to, or use "
           "'raftkvctl snapshot save'");
     } else {
-      const StatusOr<int64_t> revision = ask_for_copy_(request.id());
+      const StatusOr<int64_t> result = ask_for_copy_(request);
       response.set_place(AsProtoText(options_.backup.to.place));
-      response.set_revision(revision.ok() ? *revision : 0);
-      response.set_error(AsProtoText(revision.status().message()));
+      if (result.ok() && request.takes_over()) response.set_series_taken_over(*result);
+      if (result.ok() && !request.takes_over()) response.set_revision(*result);
+      response.set_error(AsProtoText(result.status().message()));
     }
     path_->FillHeader(response.mutable_header());
     done(std::move(status), std::move(response));

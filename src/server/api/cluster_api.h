@@ -58,7 +58,7 @@ class ClusterApi {
   void BackUp(raftkvpb::BackUpRequest request, const RequestContext& context,
               Done<raftkvpb::BackUpResponse> done);
   // Call it before clients are served, if there is a backup. See ContinuousBackup::AskForCopy.
-  void SetAskForCopy(std::function<StatusOr<int64_t>(uint64_t)> ask) {
+  void SetAskForCopy(std::function<StatusOr<int64_t>(const raftkvpb::BackUpRequest&)> ask) {
     ask_for_copy_ = std::move(ask);
   }
 
@@ -81,7 +81,7 @@ class ClusterApi {
   ForeignNodes foreign_nodes_ = [] { return std::vector<start::Standing>(); };
   mutable std::mutex base_mutex_;  // guards base_
   Membership base_;
-  std::function<StatusOr<int64_t>(uint64_t)> ask_for_copy_;
+  std::function<StatusOr<int64_t>(const raftkvpb::BackUpRequest&)> ask_for_copy_;
 };
 
 }  // namespace raftkv::server

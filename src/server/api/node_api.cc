@@ -154,7 +154,7 @@ NodeApi::NodeApi(const ServerOptions& options, const MemberIdentity& identity, c
       monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, &admin_,
                 parts.dialer, parts.metrics, parts.complete_report, identity.id}),
       activity_({options.name, &path_, parts.store, &monitor_, &recorder_, parts.journal}),
-      revisions_(&path_, &alarms_, parts.store),
+      revisions_(&path_, &alarms_, parts.store, identity.history.get()),
       queue_parts_{&path_, &gate_, &methods_, &local_events_, &lock_retries_},
       methods_(WithMetrics(WithAdmission(MakeMethods(), options, memory_), &calls_)) {}
 

@@ -60,6 +60,8 @@ Status RequestPath::CheckVoting() const {
 
 Status RequestPath::CheckLeader(const RequestContext& context) const {
   if (!context.requires_leader || raft_loop_->awaits_first_leader()) return Status::Ok();
+  // The call then gets its error from AwaitStart, which knows why the member holds back.
+  if (!raft_loop_->has_replayed()) return Status::Ok();
   return raft_loop_->has_leader() ? Status::Ok() : ErrNoLeader();
 }
 

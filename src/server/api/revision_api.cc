@@ -44,6 +44,18 @@ void RevisionApi::At(raftkvpb::AtRequest request, const RequestContext& /*contex
   const auto read = [this, time_ms = request.time_ms()]() -> StatusOr<raftkvpb::AtResponse> {
     RAFTKV_ASSIGN_OR_RETURN(const auto times, store_->ReadTimes());
     RAFTKV_ASSIGN_OR_RETURN(const store::RevisionAtTime found, times->At(time_ms));
+    // Between a survivor's last write and its recovery, the cluster may have made writes that it missed.
+    const ClusterHistory history = history_->Get();
+    for (const HistoryBranch& branch : history.ancestors) {
+      const bool was_only_voter =
+          branch.cluster == history.cluster && found.revision != store_->applied().bumped_to;
+      if (time_ms >= branch.time_ms || was_only_voter) continue;
+      const StatusOr<store::RevisionAtTime> last = times->At(branch.time_ms);
+      if (!last.ok() || last->revision != found.revision) continue;
+      return Status(
+          Code::kOutOfRange,
+          "raftkv: the cluster was recovered after that time, and may lack the writes before it");
+    }
     raftkvpb::AtResponse response;
     response.mutable_header()->set_revision(times->revision());
     response.set_revision(found.revision);

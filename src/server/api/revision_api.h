@@ -1,6 +1,7 @@
 // Serves raftkv's service Revisions (proto/revisions.proto), and finishes a restore.
 #pragma once
 
+#include "common/ids/shared_history.h"
 #include "revisions.pb.h"
 #include "server/api/alarms.h"
 #include "server/api/request_context.h"
@@ -13,8 +14,9 @@ namespace raftkv::server {
 class RevisionApi {
  public:
   // Keeps the pointers, which must outlive this object.
-  RevisionApi(RequestPath* path, const Alarms* alarms, const store::KvStore* store)
-      : path_(path), alarms_(alarms), store_(store) {}
+  RevisionApi(RequestPath* path, const Alarms* alarms, const store::KvStore* store,
+              const SharedHistory* history)
+      : path_(path), alarms_(alarms), store_(store), history_(history) {}
 
   void Raise(raftkvpb::RaiseRequest request, const RequestContext& context,
              Done<etcdserverpb::CompactionResponse> done);
@@ -30,6 +32,7 @@ class RevisionApi {
   RequestPath* const path_;
   const Alarms* const alarms_;
   const store::KvStore* const store_;
+  const SharedHistory* const history_;
 };
 
 }  // namespace raftkv::server

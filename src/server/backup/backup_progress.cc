@@ -37,9 +37,9 @@ void BackupProgress::SetForeign(std::vector<backup::ForeignSeries> foreign) {
   for (const backup::ForeignSeries& series : foreign) {
     if (std::ranges::count(stats_.foreign, series.name, &backup::ForeignSeries::name) > 0) continue;
     LogEvent(EventKind::kBackup, LogLevel::kWarning,
-             "the backup's place also holds {}; it is kept, and raftkvctl doctor says what to do "
+             "{}the backup's place also holds {}; it is kept, and raftkvctl doctor says what to do "
              "series={}",
-             series.description, series.name);
+             series.is_of_copy ? "foreign writer: " : "", series.description, series.name);
   }
   stats_.foreign = std::move(foreign);
 }

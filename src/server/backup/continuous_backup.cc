@@ -23,18 +23,21 @@ constexpr uint64_t kReadBackBytesPerSecond = 4 << 20;
 
 ContinuousBackup::ContinuousBackup(const ServerOptions& options, uint64_t file_bytes,
                                    LocalMember* member, Executor* executor, backup::Place* place,
-                                   const SpaceWatch* space)
+                                   const SpaceWatch* space, start::RollbackGuard* guard,
+                                   std::function<void()> publish_attributes)
     : options_(options),
       member_(member),
       executor_(executor),
       space_(space),
+      guard_(guard),
+      publish_attributes_(std::move(publish_attributes)),
       place_(place),
       pace_(options.backup.lag_ms, options.backup.retention_ms, options.backup.check_every_ms,
             place_.is_bucket()),
       progress_(
           {executor_->Now(), member->applied().position.index, member->data().recovered.log.bytes},
           options.backup.log_bytes_max),
-      seen_(member->identity().data_dir, place_.name(), member->engine()->env()),
+      seen_(ReadSeenSeries()),
       shipper_({.cluster = member->identity().cluster_id,
                 .full_every_ms = options.backup.full_every_ms,
                 .file_bytes = file_bytes,
@@ -176,6 +179,9 @@ void ContinuousBackup::FollowRole() {
   if (!stopping_ || !term.none()) shipper_.Forget();
   planner_ = backup::Planner(pace_);
   requests_.Clear();
+  takeovers_.Clear();
+  to_take_over_.clear();
+  hand_over_at_.reset();
   progress_.OnNewRole();
   is_under_way_ = false;
   next_round_ = next_trial_ = next_retrial_ = {};
@@ -196,7 +202,15 @@ void ContinuousBackup::Step() {
   if (!is_prepared_) return;
   FollowRole();
   if (stopping_) return;
+  // A leader's next round reports a failure, and so does a follower's trial.
+  const bool may_ship = CompareWithBackup().ok();
   if (term_.load().none()) return TryWritingIfDue(now);
+  if (!may_ship) is_under_way_ = false;
+  HandOverIfKeyIsWrong(now);
+  if (const uint64_t ticket = takeovers_.open_ticket(); ticket != 0 && is_under_way_) {
+    const StatusOr<int64_t> taken = TakeOver();
+    if (!taken.ok() || *taken != 0) takeovers_.Settle(ticket, taken);
+  }
   if (const uint64_t ticket = requests_.open_ticket(); ticket > taken_ticket_) {
     planner_.AskForCopy(taken_ticket_ = ticket);
     is_mark_wanted_ = true;
@@ -210,7 +224,10 @@ void ContinuousBackup::Step() {
       is_mark_wanted_ = is_wanted;
       return;
     }
-    if (!status.ok()) requests_.Settle(taken_ticket_, status);
+    if (!status.ok()) {
+      requests_.Settle(taken_ticket_, status);
+      takeovers_.Settle(takeovers_.open_ticket(), status);
+    }
     // Otherwise a shorter retention could not make room in a full place.
     if (status.code() == Code::kResourceExhausted && !shipper_.series().empty()) PassIfDue();
     const uint64_t pause_ms =
@@ -268,17 +285,20 @@ StatusOr<Index> ContinuousBackup::CatchUp() {
 
 Status ContinuousBackup::Round(Marking marking) {
   if (!member_->status().clock.known() || calendar().empty()) return ErrNotNow();
+  RAFTKV_RETURN_IF_ERROR(CompareWithBackup());
   const Clock::time_point at = executor_->Now();
   RAFTKV_RETURN_IF_ERROR(CatchUp().status());
   // The cluster's clock may have jumped while the entries of earlier terms were applied.
   const uint64_t clock_ms = member_->status().clock.Read(at);
   const store::AppliedRecord applied = member_->applied();
   if (applied.awaits_raise) return ErrNotNow();
+  shipper_.SetRetention(std::max(shipper_.retention_ms(), Policies().Retention(0)));
   RAFTKV_ASSIGN_OR_RETURN(const backup::Latest latest,
                           shipper_.ShipAndMark(applied, clock_ms, marking));
   if (shipper_.TakeSuspicion()) planner_.OnSuspicion();
   NoteShipped();
   NoteRestorable(latest, at);
+  if (!stopping_) LookForNewSeries(at);
   if (!shipper_.copies().empty() || planner_.has_failed_copy()) PassIfDue();
   CopyIfDue(clock_ms);
   return Status::Ok();
@@ -321,6 +341,7 @@ void ContinuousBackup::TellMembers(Clock::time_point now) {
   if (raft.role != raft::Role::kLeader) return;
   peer::v1::Notes notes;
   *notes.mutable_backup() = progress_.ToNote(now);
+  notes.mutable_backup()->set_is_unchecked(!guard_->is_checked());
   peer::v1::BackupNote news = notes.backup();
   news.clear_age_ms();
   if (now < next_tell_ && news.SerializeAsString() == told_) return;

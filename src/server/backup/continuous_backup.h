@@ -1,6 +1,7 @@
 // Runs --backup-to. While this member leads, it ships its log in rounds (backup/shipper.h), and does
 // the slow work that backup/planner.h asks for on other threads, so that changes never wait for that.
-// Otherwise it checks now and then that it could take over. Nothing else ever waits for it.
+// Otherwise it checks now and then that it could take over. Only the start of a cluster waits
+// for it, briefly (start/rollback_guard.h).
 #pragma once
 
 #include <atomic>
@@ -13,6 +14,7 @@
 #include "backup/planner.h"
 #include "backup/shipper.h"
 #include "common/machine/mutex.h"
+#include "server/backup/backup_policy.h"
 #include "server/backup/backup_progress.h"
 #include "server/backup/copy_requests.h"
 #include "server/backup/seen_series.h"
@@ -23,6 +25,7 @@
 #include "server/space/space_watch.h"
 #include "server/view/executor.h"
 #include "server/view/local_member.h"
+#include "start/rollback_guard.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {
@@ -34,7 +37,8 @@ class ContinuousBackup final : private backup::ShipperSource {
 
   // All arguments must outlive this object. `file_bytes` is as in backup::ShipperOptions.
   ContinuousBackup(const ServerOptions& options, uint64_t file_bytes, LocalMember* member,
-                   Executor* executor, backup::Place* place, const SpaceWatch* space);
+                   Executor* executor, backup::Place* place, const SpaceWatch* space,
+                   start::RollbackGuard* guard, std::function<void()> publish_attributes);
   ~ContinuousBackup() override { Stop(); }
 
   void Start();
@@ -46,11 +50,15 @@ class ContinuousBackup final : private backup::ShipperSource {
 
   // Tells the other members of the progress. Call it several times a second, on one thread.
   void TellMembers(Clock::time_point now);
-  void OnNote(const peer::v1::BackupNote& note) { progress_.TakeNote(note, executor_->Now()); }
+  void OnNote(const peer::v1::BackupNote& note);
+  // Reports that a backup has reached `revision`, with entries that the cluster lacks.
+  void OnRollback(int64_t revision) { rolled_back_from_ = revision; }
   // Returns the first entry that the log must keep for the backup, or none. Call it regularly.
   Index FirstNeeded();
   // On the leader: asks for a full copy, as CopyRequests::Ask does.
   StatusOr<int64_t> AskForCopy(uint64_t id) { return requests_.Ask(id); }
+  // Likewise asks to take over the series of former addresses. The result is their number.
+  StatusOr<int64_t> AskToTakeOver(uint64_t id) { return takeovers_.Ask(id); }
 
   BackupStats stats() const { return progress_.stats(executor_->Now()); }
 
@@ -66,6 +74,8 @@ class ContinuousBackup final : private backup::ShipperSource {
     int64_t copied_revision = 0;
     bool has_new_copy = false;
     bool may_merge = false;
+    uint64_t recorded_retention_ms = 0;
+    uint64_t wanted_retention_ms = 0;
   };
 
   const raft::LogReader& log() const override { return *member_->data().recovered.log_store; }
@@ -76,6 +86,10 @@ class ContinuousBackup final : private backup::ShipperSource {
   uint64_t Random() override;
   StatusOr<Index> CatchUp() override;
   std::set<std::string> seen_series() const override { return seen_.Of(history().id); }
+  backup::Site site() const override;
+  raft::Lineage lineage() const override { return member_->status().lineage; }
+  bool is_accepted() const override { return guard_->acknowledged() == history().id; }
+  backup::KeyVotes key_votes() const override { return Policies().CountKeys(); }
 
   uint64_t SteadyMs() const {
     return executor_->Now().time_since_epoch() / std::chrono::milliseconds(1);
@@ -106,6 +120,18 @@ class ContinuousBackup final : private backup::ShipperSource {
   void NoteRestorable(const backup::Latest& latest, Clock::time_point at);
   Status ShipLastWrites();
 
+  // These are in continuous_backup_owner.cc.
+  std::vector<std::string> OwnUrls() const;
+  SeenSeries ReadSeenSeries() const;
+  MemberPolicies Policies() const;
+  // Returns OK only if this member leads and may ship.
+  Status CompareWithBackup();
+  Status BeginHistoryAfterRollback(int64_t backup_revision);
+  void HandOverIfKeyIsWrong(Clock::time_point now);
+  void LookForNewSeries(Clock::time_point now);
+  // Returns how many series were taken over, or 0 if that takes longer.
+  StatusOr<int64_t> TakeOver();
+
   // These are in continuous_backup_jobs.cc. Each Run function has a thread of its own.
   void CopyIfDue(uint64_t clock_ms);
   Status BeginCopy();
@@ -122,12 +148,16 @@ class ContinuousBackup final : private backup::ShipperSource {
   LocalMember* const member_;
   Executor* const executor_;
   const SpaceWatch* const space_;
+  start::RollbackGuard* const guard_;
+  const std::function<void()> publish_attributes_;
   WatchedPlace place_;
   const backup::Pace pace_;
   BackupProgress progress_;
   CopyRequests requests_;
+  CopyRequests takeovers_;
   std::atomic<Term> term_{};  // in which this member leads
   std::atomic<bool> stopping_{false};
+  std::atomic<int64_t> rolled_back_from_{0};
   enum class PassSpeed { kSlow, kQuick, kGiveUp };
   std::atomic<PassSpeed> pass_speed_{PassSpeed::kSlow};
   std::atomic<bool> is_running_{false};  // between Start and Stop
@@ -148,6 +178,14 @@ class ContinuousBackup final : private backup::ShipperSource {
   Clock::time_point next_retrial_;
   uint64_t bytes_applied_at_shipping_ = 0;
   uint64_t bytes_counted_ = 0;
+  std::optional<Clock::time_point> first_pass_;
+  std::optional<Clock::time_point> hand_over_at_;
+  uint32_t hand_overs_ = 0;
+  bool was_accepted_ = false;
+  std::vector<std::string> folders_;
+  Clock::time_point next_folders_;
+  std::map<std::string, uint64_t> to_take_over_;  // with the numbers of their newest marks
+  Clock::time_point take_over_at_;
 
   // Used by RunPass alone.
   backup::Caretaker caretaker_;

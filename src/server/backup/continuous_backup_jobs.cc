@@ -107,6 +107,12 @@ void ContinuousBackup::PassIfDue() {
   if (planner_.is_pass_outdated()) pass_speed_ = PassSpeed::kGiveUp;
   if (!is_begun) return;
   const uint64_t clock_ms = member_->status().clock.Read(executor_->Now());
+  // If this is a clone with its original's addresses, the original needs a while to notice and say so.
+  if (!first_pass_) first_pass_ = executor_->Now();
+  const bool is_new =
+      executor_->Now() <
+      *first_pass_ + std::chrono::milliseconds(2 * (pace_.quiet_ms + pace_.round_ms) + 3000);
+  const uint64_t recorded_ms = shipper_.retention_ms();
   const Pass pass{
       .term = term_,
       .series = shipper_.series(),
@@ -114,7 +120,9 @@ void ContinuousBackup::PassIfDue() {
       .now_ms = static_cast<int64_t>(clock_ms) + calendar().offset_ms(),
       .copied_revision = shipper_.copies().empty() ? 0 : shipper_.copies().back().revision,
       .has_new_copy = planner_.has_unread_copy(),
-      .may_merge = shipper_.MayCompress()};
+      .may_merge = shipper_.MayCompress(),
+      .recorded_retention_ms = recorded_ms,
+      .wanted_retention_ms = std::max(Policies().Retention(recorded_ms), is_new ? recorded_ms : 0)};
   pass_thread_->Post([this, pass] {
     RunPass(pass);
     Post(pass.term, [this] {
@@ -142,11 +150,22 @@ void ContinuousBackup::RunPass(const Pass& pass) {
   if (!result->damage.ok()) return note(BackupWork::kDeleting, caretaker_.Delete({}));
   auto foreign = caretaker_.LookAtOthers();
   note(BackupWork::kLooking, foreign.status());
+  const bool is_contested =
+      !foreign.ok() || std::ranges::any_of(*foreign, [](const backup::ForeignSeries& series) {
+        return series.is_of_copy && series.has_same_owner;
+      });
+  const uint64_t retention_ms =
+      std::max(pass.wanted_retention_ms, is_contested ? pass.recorded_retention_ms : 0);
+  caretaker_.SetRetention(retention_ms);
   if (foreign.ok()) {
     std::erase_if(*foreign, [&pass](const backup::ForeignSeries& series) {
       return series.may_be_own_past && pass.seen.contains(series.name);
     });
-    Post(pass.term, [this, found = *foreign] { progress_.SetForeign(found); });
+    Post(pass.term, [this, retention_ms, found = *foreign, others = caretaker_.others()] {
+      progress_.SetForeign(found);
+      shipper_.SetRetention(retention_ms);
+      if (guard_->is_checked()) shipper_.NoteOthers(others);
+    });
   }
   if (pass.term != term_.load()) return;
   note(BackupWork::kDeleting, caretaker_.Delete(pass.seen));

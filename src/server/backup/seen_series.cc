@@ -8,11 +8,17 @@
 
 namespace raftkv::server {
 
-SeenSeries::SeenSeries(std::string data_dir, std::string place, rocksdb::Env* env)
+SeenSeries::SeenSeries(std::string data_dir, const std::string& place, const std::string& address,
+                       bool has_moved, rocksdb::Env* env)
     : data_dir_(std::move(data_dir)),
-      place_(std::move(place)),
+      place_(place + " from " + address),
       env_(env),
-      text_(datadir::ReadMarker(data_dir_, datadir::kBackedUpMarker, env).value_or("")) {}
+      text_(datadir::ReadMarker(data_dir_, datadir::kBackedUpMarker, env).value_or("")) {
+  const size_t older = text_.find(" " + place + "\n");
+  if (older == std::string::npos || has_moved) return;
+  text_.replace(older + 1, place.size(), place_);
+  is_stored_ = false;
+}
 
 std::string SeenSeries::Heading(HistoryId history) const {
   return HistoryIdText(history) + " " + place_ + "\n";
@@ -30,7 +36,8 @@ std::set<std::string> SeenSeries::Of(HistoryId history) const {
 void SeenSeries::Add(HistoryId history, const std::string& series) {
   constexpr size_t kSeriesMax = 64;
   std::set<std::string> names = Of(history);
-  if (history.none() || names.contains(series)) return;
+  if (history.none() || (names.contains(series) && is_stored_)) return;
+  is_stored_ = true;
   if (names.size() >= kSeriesMax) names.erase(names.begin());
   names.insert(series);
   text_ = Heading(history);

@@ -10,10 +10,13 @@
 
 namespace raftkv::server {
 
-// Its memory holds for one history and one place. Not thread-safe.
+// Its memory holds for one history, one place and one address, so a clone does not inherit it.
+// Not thread-safe.
 class SeenSeries {
  public:
-  SeenSeries(std::string data_dir, std::string place, rocksdb::Env* env);
+  // Older versions noted no address. Their list counts unless the member `has_moved`.
+  SeenSeries(std::string data_dir, const std::string& place, const std::string& address,
+             bool has_moved, rocksdb::Env* env);
 
   std::set<std::string> Of(HistoryId history) const;
   // May wait for the disk.
@@ -23,9 +26,10 @@ class SeenSeries {
   std::string Heading(HistoryId history) const;
 
   const std::string data_dir_;
-  const std::string place_;
+  const std::string place_;  // with the address
   rocksdb::Env* const env_;
   std::string text_;  // of the file: the heading, and a line for each series
+  bool is_stored_ = true;
 };
 
 }  // namespace raftkv::server

@@ -31,6 +31,7 @@ constexpr HealthWords kCauseWords[] = {
     {"apply_slow", "applying writes is delayed, probably by its disk"},
     {"unheard_by_leader", "its messages do not reach the leader"},
     {"leader_unheard", "the leader's messages do not reach it"},
+    {"other_history", "it holds another history than the leader"},
     {"majority_unheard", "it does not hear a majority of the members"},
 };
 static_assert(std::size(kStateWords) == static_cast<size_t>(HealthState::kCutOff) + 1);
@@ -46,6 +47,8 @@ std::string_view Explain(HealthCause cause) { return kCauseWords[static_cast<siz
 
 std::string AdviceFor(Health health) {
   if (health.state == HealthState::kOk) return "";
+  if (health.cause == HealthCause::kOtherHistory)
+    return "raftkvctl doctor, at a member that serves, shows how to keep either.";
   if (health.cause == HealthCause::kLoopHangs) return "Check its disk, memory and processors.";
   return std::string(kStateWords[static_cast<size_t>(health.state)].text) +
          (health.blames_link()

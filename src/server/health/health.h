@@ -29,6 +29,7 @@ enum class HealthCause : uint8_t {
   kApplySlow,
   kUnheardByLeader,
   kLeaderUnheard,
+  kOtherHistory,
   kMajorityUnheard,
 };
 

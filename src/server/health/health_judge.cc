@@ -120,6 +120,7 @@ void HealthJudge::TrackWork(WorkDelays work) {
 
 // Raft itself deposes a leader whose links fail, so this is about the others.
 Health HealthJudge::JudgeLinks(const HealthFacts& facts) const {
+  if (facts.is_contradicted) return {HealthState::kStuck, HealthCause::kOtherHistory};
   // Both signs appear only after a silence of one unit.
   const Millis rest = limits_.link_broken_after - limits_.unit;
   const auto leader = peers_.find(facts.leader);
@@ -229,7 +230,9 @@ std::vector<std::pair<NodeId, HealthNote>> HealthJudge::DueNotes(const HealthFac
   std::vector<std::pair<NodeId, HealthNote>> notes;
   for (auto& [id, peer] : peers_) {
     note.hears_you = Hears(peer);
-    if (now_ < peer.tell_at && news(note) == news(peer.told)) continue;
+    // Notes are lost until the link is up, and the first election should know each member's commit.
+    const bool is_starting = facts.leader.none() && now_ < 5 * limits_.unit;
+    if (!is_starting && now_ < peer.tell_at && news(note) == news(peer.told)) continue;
     peer.told = note;
     peer.tell_at = now_ + limits_.note_interval;
     notes.emplace_back(id, note);

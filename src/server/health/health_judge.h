@@ -42,6 +42,7 @@ struct HealthFacts {
   Index applied;
   bool installs_snapshot = false;
   WorkDelays work;
+  bool is_contradicted = false;  // as in raft::Core
 };
 
 // Not thread-safe.

@@ -14,7 +14,11 @@ MemberJobs::MemberJobs(const ServerOptions& options, LocalMember* member, Execut
     : member_(member),
       executor_(executor),
       setup_(std::move(setup)),
-      record_(options, member, executor),
+      record_(options, member, executor,
+              (setup_.backup_place == nullptr
+                   ? BackupPolicy()
+                   : BackupPolicy{options.backup.retention_ms, setup_.backup_place->key_id()})
+                  .Encode()),
       space_(options.free_space_reserve_bytes, member),
       backup_(MakeBackup(options)),
       timekeeper_(member, std::bind_front(&MemberRecord::PublishClock, &record_)),
@@ -33,7 +37,8 @@ MemberJobs::MemberJobs(const ServerOptions& options, LocalMember* member, Execut
 std::unique_ptr<ContinuousBackup> MemberJobs::MakeBackup(const ServerOptions& options) {
   if (setup_.backup_place == nullptr) return nullptr;
   return std::make_unique<ContinuousBackup>(options, setup_.backup_file_bytes, member_, executor_,
-                                            setup_.backup_place, &space_);
+                                            setup_.backup_place, &space_, setup_.rollbacks,
+                                            [this] { record_.PublishAttributes(); });
 }
 
 UpkeepOptions MemberJobs::OptionsForUpkeep(const ServerOptions& options) {
@@ -97,6 +102,7 @@ void MemberJobs::OnClusterChanged() {
 
 void MemberJobs::OnNotes(NodeId from, const peer::v1::Notes& notes) {
   if (notes.wall_ms() > 0) timekeeper_.OnClock(from, notes.wall_ms(), executor_->Now());
+  if (notes.rolled_back_from() != 0 && backup_) backup_->OnRollback(notes.rolled_back_from());
   if (notes.has_backup() && backup_ && from == member_->status().leader)
     backup_->OnNote(notes.backup());
 }

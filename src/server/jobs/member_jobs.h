@@ -29,7 +29,8 @@ class MemberJobs {
   struct Setup {
     backup::Place* backup_place = nullptr;  // null: there is no continuous backup
     uint64_t backup_file_bytes = backup::kChangesFileBytes;
-    uint64_t mebibyte = 1 << 20;  // the simulator shrinks fixed sizes with this
+    uint64_t mebibyte = 1 << 20;                // the simulator shrinks fixed sizes with this
+    start::RollbackGuard* rollbacks = nullptr;  // needed with a backup
     OnUpkeepTimed on_timed = [](UpkeepTask, double) {};
     // Runs ten times a second. It must not write to the disk or wait for a flush, so that a disk that
     // hangs delays none of the short jobs.

@@ -64,8 +64,10 @@ RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> c
       hooks_(std::move(hooks)),
       mailbox_(std::numeric_limits<size_t>::max()),
       votes_(core->membership().IsVoter(core->id())),
-      replica_({.tick = options.tick, .election_ticks = options.election_ticks}, std::move(core),
-               log, this) {
+      replica_({.tick = options.tick,
+                .election_ticks = options.election_ticks,
+                .awaits_backup = options.awaits_backup},
+               std::move(core), log, this) {
   has_replayed_ = replica_.has_replayed();
 }
 
@@ -224,6 +226,8 @@ void RaftLoop::TransferLeadership(NodeId target, std::function<void(Status)> don
 
 void RaftLoop::CutLog(Index index) { Post(Cut{index}); }
 
+void RaftLoop::SetHold(raft::Hold hold, Index needed) { Post(HoldRequest{hold, needed}); }
+
 void RaftLoop::OnSnapshotReady(NodeId from, Term term, raft::SnapshotMeta snapshot,
                                std::function<void(bool taken)> done) {
   Mail mail(SnapshotReady{from, term, std::move(snapshot), std::move(done)});
@@ -305,6 +309,8 @@ void RaftLoop::Handle(Mail&& mail) {
     replica_.ChangeMembers(std::move(members->change), std::move(members->done), members->deadline);
   } else if (auto* cut = std::get_if<Cut>(&mail)) {
     replica_.CutLog(cut->index);
+  } else if (auto* hold = std::get_if<HoldRequest>(&mail)) {
+    replica_.SetHold(hold->hold, hold->needed);
   } else if (auto* ready = std::get_if<SnapshotReady>(&mail)) {
     ready->done(replica_.OnSnapshotReady(ready->from, ready->term, std::move(ready->snapshot)));
   } else if (auto* sent = std::get_if<SnapshotSent>(&mail)) {
@@ -428,7 +434,7 @@ void RaftLoop::OnBacklog(BacklogUpdate update) {
 }
 
 void RaftLoop::OnReplayed() {
-  has_replayed_ = true;
+  has_replayed_ = replica_.has_replayed();
   if (hooks_.replayed) hooks_.replayed();
 }
 

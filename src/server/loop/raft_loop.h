@@ -46,6 +46,7 @@ struct RaftLoopOptions {
   // The maximum number of client requests in progress. More are refused with ErrTooManyRequests.
   size_t inflight_max = 20000;
   uint32_t election_ticks = 10;  // as in raft::Options
+  bool awaits_backup = false;    // as in ReplicaOptions
   MemoryBudget* memory = NoMemoryLimit();
 };
 
@@ -129,6 +130,7 @@ class RaftLoop final : private ReplicaIo {
 
   // Deletes the log entries up to `index` (see raft::Core::CutLog).
   void CutLog(Index index);
+  void SetHold(raft::Hold hold, Index needed);
   // Reports that the data for `snapshot`, from the leader `from` of `term`, is staged. `done` is
   // called on the raft thread and says whether the core accepts the snapshot. If not, the data may
   // be deleted.
@@ -197,6 +199,10 @@ class RaftLoop final : private ReplicaIo {
     ConfigDone done;
     Clock::time_point deadline;
   };
+  struct HoldRequest {
+    raft::Hold hold;
+    Index needed;
+  };
   struct Cut {
     Index index;
   };
@@ -211,8 +217,8 @@ class RaftLoop final : private ReplicaIo {
     Index last;
   };
   using Mail = std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied,
-                            LeadershipTransfer, MembersRequest, Cut, SnapshotReady, SnapshotSent,
-                            ReplayWaiter, StreamEnded, PeerGone>;
+                            LeadershipTransfer, MembersRequest, Cut, HoldRequest, SnapshotReady,
+                            SnapshotSent, ReplayWaiter, StreamEnded, PeerGone>;
 
   // Queues `mail` for the raft thread. Returns false and leaves `mail` untouched if the loop has
   // stopped. Thread-safe.

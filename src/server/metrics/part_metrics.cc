@@ -371,6 +371,10 @@ void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, const BackupOp
     out->SetGauge("raftkv_backup_foreign_series",
                   "On the leader: series with this cluster's id or addresses, but another history",
                   static_cast<double>(stats.foreign.size()));
+    out->SetGauge("raftkv_backup_foreign_writers",
+                  "On the leader: those of these series that a copy of this cluster has written",
+                  static_cast<double>(
+                      std::ranges::count_if(stats.foreign, &backup::ForeignSeries::is_of_copy)));
     out->SetCounter("raftkv_backup_failures_total", "Tries of this member to back up that failed",
                     stats.failures);
     out->SetCounter("raftkv_backup_full_copies_total", "Full copies that this member has written",

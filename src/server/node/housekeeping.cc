@@ -5,14 +5,17 @@
 
 #include "backup/place/s3_location.h"
 #include "common/utf8.h"
+#include "server/config/shared_settings.h"
 #include "server/metrics/part_metrics.h"
 
 namespace raftkv::server {
 
 Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi* api,
                            Tokens* tokens, const Dialer& peers, backup::Place* backup_place,
-                           Metrics* metrics)
+                           start::RollbackGuard* rollbacks, Metrics* metrics)
     : options_(options),
+      shared_settings_(
+          SharedSettings(options, backup_place == nullptr ? "" : backup_place->key_id())),
       identity_(member->identity()),
       member_(member),
       api_(api),
@@ -21,18 +24,23 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       memory_(options, member->memory(), member->engine(), member->state(), tokens),
       view_(member, peers),
       executor_(&member->background(), &member->readers()),
-      jobs_(options, &view_, &executor_, SetupForJobs(backup_place, metrics)) {
+      jobs_(options, &view_, &executor_, SetupForJobs(backup_place, rollbacks, metrics)) {
   if (ContinuousBackup* const continuous = jobs_.continuous_backup()) {
     AddMetrics(metrics, continuous, options.backup);
-    api->cluster().SetAskForCopy([continuous](uint64_t id) { return continuous->AskForCopy(id); });
+    api->cluster().SetAskForCopy([continuous](const raftkvpb::BackUpRequest& request) {
+      return request.takes_over() ? continuous->AskToTakeOver(request.id())
+                                  : continuous->AskForCopy(request.id());
+    });
   }
   AddMetrics(metrics, &jobs_.upkeep());
   AddMetrics(metrics, &jobs_.replica_check());
   AddMetrics(metrics, member->engine(), &jobs_.space());
 }
 
-MemberJobs::Setup Housekeeping::SetupForJobs(backup::Place* backup_place, Metrics* metrics) {
+MemberJobs::Setup Housekeeping::SetupForJobs(backup::Place* backup_place,
+                                             start::RollbackGuard* rollbacks, Metrics* metrics) {
   MemberJobs::Setup setup{backup_place, member_->memory()->ForBuffer(backup::kChangesFileBytes)};
+  setup.rollbacks = rollbacks;
   std::map<UpkeepTask, prometheus::Histogram*> durations;
   for (const UpkeepTask task : {UpkeepTask::kFlush, UpkeepTask::kFlushLog, UpkeepTask::kSpace}) {
     durations[task] = UpkeepDurations(metrics, task);
@@ -66,6 +74,8 @@ void Housekeeping::Stop() {
 
 void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
   report->set_history(EncodeClusterHistory(identity_.history->Get()));
+  for (const auto& [flag, value] : shared_settings_)
+    (*report->mutable_settings())[flag] = AsProtoText(value);
   if (const auto location = backup::S3LocationOf(options_.backup.to)) {
     raftkvpb::BackupBucket* const s3 = report->mutable_backup_s3();
     s3->set_bucket(location->bucket);
@@ -88,6 +98,7 @@ void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
     added->set_name(series.name);
     added->set_description(AsProtoText(series.description));
     added->set_flag(series.flag);
+    added->set_is_of_copy(series.is_of_copy && !series.has_same_owner);
     added->set_may_be_lost_data(series.may_be_lost_data);
   }
 }

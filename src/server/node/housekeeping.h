@@ -19,7 +19,8 @@ class Housekeeping {
   // All arguments must outlive this object. `peers` connects to other members. `backup_place` is
   // null if there is no continuous backup.
   Housekeeping(const ServerOptions& options, Member* member, NodeApi* api, Tokens* tokens,
-               const Dialer& peers, backup::Place* backup_place, Metrics* metrics);
+               const Dialer& peers, backup::Place* backup_place, start::RollbackGuard* rollbacks,
+               Metrics* metrics);
 
   void Start();
   // Stops all work, except the backup and recording when login tokens were last used. May wait for a
@@ -37,11 +38,13 @@ class Housekeeping {
   MemberJobs& jobs() { return jobs_; }
 
  private:
-  MemberJobs::Setup SetupForJobs(backup::Place* backup_place, Metrics* metrics);
+  MemberJobs::Setup SetupForJobs(backup::Place* backup_place, start::RollbackGuard* rollbacks,
+                                 Metrics* metrics);
   TokenUseSync::Options OptionsForTokenUses(const Dialer& peers);
   void RemoveBrokenBackups(Executor::Time now);
 
   const ServerOptions& options_;
+  const std::map<std::string, std::string> shared_settings_;
   const MemberIdentity& identity_;
   Member* const member_;
   NodeApi* const api_;

@@ -24,6 +24,7 @@ std::unique_ptr<raft::Core> MakeCore(const ServerOptions& options, NodeId self,
   raft_options.heartbeat_ticks = 1;
   raft_options.defer_commit = true;
   raft_options.store_idle_commit = true;
+  raft_options.random = RandomId();
   raft_options.election_ticks = options.election_timeout_ms / options.heartbeat_interval_ms;
   raft::PersistentState state = recovered.StartingState();
   state.hard_state.commit = commit;
@@ -37,6 +38,7 @@ RaftLoopOptions OptionsForRaft(const ServerOptions& options, MemoryBudget* memor
   loop.transfer_timeout = std::chrono::milliseconds(2 * options.election_timeout_ms);
   loop.inflight_max = options.max_inflight_requests;
   loop.election_ticks = options.election_timeout_ms / options.heartbeat_interval_ms;
+  loop.awaits_backup = !options.backup.to.place.empty();
   loop.memory = memory;
   return loop;
 }

@@ -27,6 +27,9 @@ class ThreadedMemberView final : public LocalMember {
   void ReadBarrier(Done done) override {
     raft_.ReadBarrier(std::move(done), {}, /*internal=*/true);
   }
+  void TransferLeadership(NodeId to) override {
+    raft_.TransferLeadership(to, [](const Status& /*tried_again_later*/) {});
+  }
   void Propose(store::CommandType type, const std::string& body, Term only_in, Done done) override;
   MemberProgress progress() const override;
   void LimitCompaction(std::function<bool()> has_room) override {

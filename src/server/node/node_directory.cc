@@ -1,9 +1,12 @@
 #include "server/node/node_directory.h"
 
 #include <chrono>
+#include <future>
+#include <thread>
 #include <vector>
 
 #include "backup/histories.h"
+#include "backup/place/open_place.h"
 #include "common/log.h"
 #include "common/stop.h"
 #include "datadir/new_directory.h"
@@ -50,6 +53,7 @@ start::Flags StartFlags(const ServerOptions& options, const MemberIdentity& iden
   if (options.join_existing) flags.state = start::InitialState::kExisting;
   if (options.may_found_cluster) flags.state = start::InitialState::kAuto;
   flags.heals = options.heals;
+  flags.has_backup = !options.backup.to.place.empty();
   flags.forces_new_cluster = options.forces_new_cluster;
   flags.restore = {options.restores_if_empty, options.restore_history, options.restore_to,
                    static_cast<int64_t>(options.backup.lag_ms)};
@@ -75,7 +79,9 @@ class MachineHost final : public start::StartHost {
     RAFTKV_RETURN_IF_ERROR(DiscoverMembers());
     RAFTKV_RETURN_IF_ERROR(CheckNotForeign(identity_->data_dir, options_));
     RAFTKV_RETURN_IF_ERROR(datadir::MakePrivateDirectory(identity_->data_dir));
-    RAFTKV_ASSIGN_OR_RETURN(lock_, store::DirectoryLock::Acquire(identity_->data_dir));
+    if (lock_ == nullptr) {
+      RAFTKV_ASSIGN_OR_RETURN(lock_, store::DirectoryLock::Acquire(identity_->data_dir));
+    }
     // Without the database, a checkpoint may be all that is left of it.
     if (HasDatabase()) RAFTKV_RETURN_IF_ERROR(RemoveCheckpoints(identity_->data_dir));
     if (options_.restores_if_empty && !HasDatabase())
@@ -87,10 +93,11 @@ class MachineHost final : public start::StartHost {
     return server::ConvertEtcdData(options_, identity_, certificates_, stop_);
   }
 
-  Status AnswerFounders(const wal::FirstStart* record) override {
+  Status AnswerFounders(const wal::FirstStart* record, start::Rollback state) override {
     founders_.reset();
     if (record == nullptr) return Status::Ok();
-    const FirstStartOptions first = MakeFirstStartOptions(options_, *identity_, certificates_);
+    FirstStartOptions first = MakeFirstStartOptions(options_, *identity_, certificates_);
+    first.rollback = state;
     return founders_.emplace(first, record).Start(first);
   }
 
@@ -112,6 +119,18 @@ class MachineHost final : public start::StartHost {
   StatusOr<backup::Place*> ReachBackup() override {
     RAFTKV_RETURN_IF_ERROR(CheckBackupDisk(options_.backup.to.place));
     return backup_place_;
+  }
+
+  // Nothing can interrupt a read from a dead network disk, so the thread shares nothing with the node.
+  StatusOr<std::vector<backup::Series>> ReadBackupEnds(ClusterId cluster) override {
+    RAFTKV_ASSIGN_OR_RETURN(const std::shared_ptr<backup::Place> place,
+                            backup::OpenPlace(options_.backup.to));
+    std::packaged_task read([place, cluster] { return backup::ReadAllEnds(place.get(), cluster); });
+    auto result = read.get_future();
+    std::thread(std::move(read)).detach();
+    if (result.wait_for(std::chrono::seconds(15)) == std::future_status::ready) return result.get();
+    place->Cancel();
+    return Status(Code::kDeadlineExceeded, place->name() + " has not responded within 15 s");
   }
 
   void OnDecision(const start::Decision& decision) override {

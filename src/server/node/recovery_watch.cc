@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/stop.h"
+#include "common/utf8.h"
 
 namespace raftkv::server {
 
@@ -32,6 +33,13 @@ RecoveryWatch::RecoveryWatch(const start::Started& started, Member* member,
     out->SetGauge("raftkv_foreign_history_nodes",
                   "Nodes that this member meets and that hold another history",
                   static_cast<double>(foreign.size()));
+    const std::vector<start::Notice> notices = supervisor_.rollbacks().Notices();
+    out->SetGauge("raftkv_rollback_detected", "1 while doctor reports a rollback for this member",
+                  std::ranges::any_of(notices, &start::Notice::is_rollback) ? 1 : 0);
+    out->SetGauge(
+        "raftkv_restored_automatically",
+        "1 for a day after --restore-if-empty has restored the cluster, unless that was accepted",
+        std::ranges::any_of(notices, &start::Notice::is_restore) ? 1 : 0);
   });
 }
 
@@ -63,12 +71,21 @@ peer::v1::StandingResponse RecoveryWatch::Answer(const peer::v1::StandingRequest
 }
 
 void RecoveryWatch::AddToReport(raftkvpb::ReportResponse* report) const {
+  const start::MemberView view = View();
+  report->set_log_outline(raft::LogOutline{view.lineage, view.commit}.Encode());
+  for (const start::Notice& notice : supervisor_.rollbacks().Notices()) {
+    raftkvpb::BackupTrouble* const out = report->add_rollbacks();
+    out->set_fact(AsProtoText(notice.fact));
+    out->set_advice(AsProtoText(notice.advice));
+    out->set_is_problem(notice.is_problem);
+  }
   for (const start::Standing& node : supervisor_.ForeignNodes()) {
     raftkvpb::ForeignNode* const out = report->add_foreign_nodes();
     out->set_name(node.name);
     out->set_peer_url(node.peer_urls.front());
     out->set_history(EncodeClusterHistory(node.history));
     out->set_revision(node.revision);
+    out->set_log_outline(node.outline.Encode());
     out->set_has_leader(!node.leader.none());
   }
 }
@@ -83,8 +100,18 @@ start::MemberView RecoveryWatch::View() const {
     return {member_->identity().history->Get(), log.membership, NodeId(), log.first,
             wal::EndOf(log)};
   }
-  return {member_->identity().history->Get(), *raft.membership, raft.leader,      raft.first,
-          {raft.last, raft.last_term},        raft.commit,      raft.held_by_all, cluster_ms};
+  return {member_->identity().history->Get(),
+          *raft.membership,
+          raft.leader,
+          raft.first,
+          {raft.last, raft.last_term},
+          raft.commit,
+          raft.held_by_all,
+          cluster_ms,
+          raft.role == raft::Role::kLeader ? raft.term : Term(),
+          raft.lineage,
+          raft.is_contradicted,
+          raft.contradictions};
 }
 
 bool RecoveryWatch::ConfirmMajority() {

@@ -38,6 +38,9 @@ class RecoveryWatch final : private start::RunningMember {
   start::MemberView View() const override;
   bool ConfirmMajority() override;
   void TransferLeadership(NodeId to) override;
+  void SetHold(raft::Hold hold, Index needed) override {
+    member_->raft_loop().SetHold(hold, needed);
+  }
 
   Member* const member_;
   const Restart restart_;

@@ -42,6 +42,19 @@ void WarnIfNameIsUnknown(const Url& url) {
       url.host);
 }
 
+PeerHandlers HandlersOfFounder(const FirstStartOptions& options, const wal::FirstStart* record) {
+  PeerHandlers handlers{.caller_rules = options.caller_rules,
+                        .first_start = std::bind_front(&wal::FirstStart::Answer, record),
+                        .etcd_origin = options.etcd_origin};
+  handlers.standing = [state = options.rollback](const peer::v1::StandingRequest&) {
+    peer::v1::StandingResponse response;
+    response.set_has_no_data(true);
+    response.set_rollback(static_cast<uint32_t>(state));
+    return response;
+  };
+  return handlers;
+}
+
 bool IsNoMember(const Status& refusal) {
   return refusal.reason() == Reason::kRemoved || refusal.reason() == Reason::kLeftOut;
 }
@@ -182,10 +195,7 @@ StatusOr<peer::v1::FirstStartResponse> AskFirstStart(const Dialer& dialer, const
 // The database is not open yet: what is left with the lowest limit is enough.
 FounderService::FounderService(const FirstStartOptions& options, const wal::FirstStart* record)
     : connections_("peer", ShareDescriptors(kDescriptorsMin).peers_end),
-      service_(options.cluster, options.self,
-               {.caller_rules = options.caller_rules,
-                .first_start = std::bind_front(&wal::FirstStart::Answer, record),
-                .etcd_origin = options.etcd_origin}) {}
+      service_(options.cluster, options.self, HandlersOfFounder(options, record)) {}
 
 Status FounderService::Start(const FirstStartOptions& options) {
   RAFTKV_RETURN_IF_ERROR(service_.Listen(options.listen_peer_urls, /*event_loop=*/nullptr,

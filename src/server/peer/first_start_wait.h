@@ -16,6 +16,7 @@
 #include "server/net/dialer.h"
 #include "server/peer/caller_check.h"
 #include "server/peer/peer_service.h"
+#include "start/facts.h"
 
 namespace raftkv::server {
 
@@ -28,6 +29,7 @@ struct FirstStartOptions {
   AcceptorTls tls;  // for listen_peer_urls
   CallerRules caller_rules;
   Dialer dialer;
+  start::Rollback rollback = start::Rollback::kNone;  // told to members that have data
   // For members that come from etcd (etcd/origin.h): this one's origin, and a function that gets
   // those of all others before the member may start. Its error ends the wait.
   std::string etcd_origin;

@@ -64,6 +64,7 @@ struct BodyEncoder {
     auto* out = frame->mutable_heartbeat_response();
     out->set_read_round(m.read_round);
     out->set_run(m.run);
+    out->set_wants_lineage(m.wants_lineage);
   }
   void operator()(const raft::TimeoutNow&) const { frame->mutable_timeout_now(); }
   void operator()(const raft::ReadIndexRequest& m) const {
@@ -222,6 +223,8 @@ void EncodeForward(std::vector<std::string> commands, EncodedMessage* batch, Ter
 void EncodeMessage(const raft::Message& message, EncodedMessage* batch) {
   peer::v1::Frame frame;
   frame.set_term(message.term.value());
+  frame.set_term_id(message.term_id);
+  if (!message.outline.lineage.empty()) frame.set_outline(message.outline.Encode());
   std::visit(BodyEncoder{&frame}, message.body);
   const auto* append = std::get_if<raft::AppendRequest>(&message.body);
   if (append == nullptr || append->entries.empty()) {
@@ -240,7 +243,12 @@ void EncodeMessage(const raft::Message& message, EncodedMessage* batch) {
 }
 
 StatusOr<raft::Message> DecodeMessage(NodeId from, NodeId to, peer::v1::Frame* frame) {
-  raft::Message message{from, to, Term(frame->term()), raft::TimeoutNow{}};
+  raft::Message message{from,
+                        to,
+                        Term(frame->term()),
+                        raft::TimeoutNow{},
+                        frame->term_id(),
+                        raft::LogOutline::Decode(frame->outline())};
   using Frame = peer::v1::Frame;
   switch (frame->body_case()) {
     case Frame::kVoteRequest: {
@@ -272,7 +280,7 @@ StatusOr<raft::Message> DecodeMessage(NodeId from, NodeId to, peer::v1::Frame* f
     }
     case Frame::kHeartbeatResponse: {
       const auto& in = frame->heartbeat_response();
-      message.body = raft::HeartbeatResponse{in.read_round(), in.run()};
+      message.body = raft::HeartbeatResponse{in.read_round(), in.run(), in.wants_lineage()};
       return message;
     }
     case Frame::kTimeoutNow:

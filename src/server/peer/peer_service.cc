@@ -351,11 +351,13 @@ void PeerService::AcceptStanding() {
       },
       [this](Call* call) {
         grpc::Status fault = check_.CheckNewcomer(ReadPeerCaller(call->context()));
-        if (fault.ok() && !handlers_.standing) {
+        peer::v1::StandingResponse response;
+        if (fault.ok() && handlers_.standing) response = handlers_.standing(call->request());
+        if (fault.ok() && (!handlers_.standing ||
+                           (response.has_no_data() && !call->request().accepts_no_data()))) {
           fault = {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
         }
-        call->FinishAs(
-            fault, fault.ok() ? handlers_.standing(call->request()) : peer::v1::StandingResponse());
+        call->FinishAs(fault, response);
       });
 }
 

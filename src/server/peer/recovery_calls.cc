@@ -39,6 +39,11 @@ void SetHistory(uint64_t cluster, const std::string& encoded, start::Standing* s
   standing->history.cluster = ClusterId(cluster);
 }
 
+start::Rollback RollbackIn(const peer::v1::StandingResponse& message) {
+  const bool is_known = message.rollback() <= static_cast<uint32_t>(start::Rollback::kEmpty);
+  return is_known ? static_cast<start::Rollback>(message.rollback()) : start::Rollback::kNone;
+}
+
 // Makes two spellings of one URL equal.
 start::Urls CanonicalUrls(const google::protobuf::RepeatedPtrField<std::string>& texts) {
   start::Urls urls;
@@ -67,6 +72,9 @@ peer::v1::StandingResponse EncodeStanding(const start::Standing& standing, int64
   message.mutable_last_write()->set_term(standing.last_write.term.value());
   message.set_worked_ms(standing.worked_ms);
   message.set_is_damaged(standing.is_damaged);
+  message.set_outline(standing.outline.Encode());
+  message.set_rollback(static_cast<uint32_t>(standing.rollback));
+  message.set_has_acknowledged(standing.has_acknowledged);
   return message;
 }
 
@@ -80,6 +88,9 @@ start::Standing DecodeStanding(const peer::v1::StandingResponse& message) {
   standing.last_write = {Index(message.last_write().index()), Term(message.last_write().term())};
   standing.worked_ms = message.worked_ms();
   standing.is_damaged = message.is_damaged();
+  standing.outline = raft::LogOutline::Decode(message.outline());
+  standing.rollback = RollbackIn(message);
+  standing.has_acknowledged = message.has_acknowledged();
   return standing;
 }
 
@@ -138,12 +149,17 @@ Status RecoveryCalls::AskStanding(const Url& url, const std::optional<start::Sta
                                   start::Peer* peer) {
   const int64_t asked_ms = WallMs();
   peer::v1::StandingRequest request;
+  request.set_accepts_no_data(true);
   if (own) *request.mutable_own() = EncodeStanding(*own, asked_ms);
   peer::v1::StandingResponse response;
   RAFTKV_RETURN_IF_ERROR(
       FromPeerStatus(CallPeer(peers_, stop_, url, kQuestionPatience,
                               &peer::v1::Peer::Stub::Standing, request, &response),
                      "asking " + url.ToString()));
+  if (response.has_no_data()) {
+    peer->without_data = RollbackIn(response);
+    return {Code::kUnavailable, "asking " + url.ToString() + ": this member has not started yet"};
+  }
   peer->standing = DecodeStanding(response);
   // The peer read its clock at some moment of the call.
   if (const int64_t theirs = response.wall_ms(); theirs != 0) {

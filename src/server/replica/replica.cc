@@ -30,6 +30,9 @@ void Replica::Start(Time now) {
   next_tick_ = now + options_.tick;
   cluster_clock_.Observe(io_->applied_time_ms(), now);
   CarryOutMembership(core_->membership());
+  // With the election that follows, a backup that does not respond costs at most 5 s.
+  if (options_.awaits_backup) hold_ends_ = now + std::chrono::seconds(4);
+  FollowHold(now);
   // A sole voter has nobody to wait for.
   if (core_->membership().voters.size() == 1 && core_->membership().IsVoter(core_->id())) {
     core_->Campaign();
@@ -39,7 +42,7 @@ void Replica::Start(Time now) {
 }
 
 void Replica::Step(raft::Message message) {
-  if (!succession_.Admit(message)) return;
+  if (!PassesHold(message) || !succession_.Admit(message)) return;
   judge_.OnHeard(message.from);
   if (std::holds_alternative<raft::TimeoutNow>(message.body))
     election_story_.OnHandOver(message.term);
@@ -56,6 +59,7 @@ void Replica::OnApplied(Index index, Time now) {
 }
 
 void Replica::Work(Time now, uint64_t wall_ms) {
+  FollowHold(now);
   CatchUpTicks(now);
   succession_.Work(now);
   PaceCatchUp(now);
@@ -77,7 +81,9 @@ void Replica::Work(Time now, uint64_t wall_ms) {
   ReportBacklog();
   AnswerCommitted();
   NoticeEndOfReplay();
+  const raft::Hold before = hold_;
   AnswerReads();
+  if (hold_ != before) NoticeEndOfReplay();
 }
 
 Replica::Time Replica::NextDeadline() const {
@@ -175,7 +181,7 @@ void Replica::DispatchWrites(Time now, uint64_t wall_ms) {
   forwarded_here_.clear();
   if (time_ms) {
     std::erase_if(waiting_writes_, [&](ReplicaWrite& write) {
-      if (!MustWaitForFormerLeader(write.command, now)) return false;
+      if (!MustWaitForFormerLeader(write.command, now) && !IsHeld(write.command)) return false;
       parked_writes_.push_back(std::move(write));
       return true;
     });
@@ -309,14 +315,15 @@ void Replica::CarryOutAll(Time now) {
 void Replica::CarryOut(raft::Output output, Time now) {
   io_->OnOutput(output);
   if (output.contradiction) {
-    LogEvent(
-        EventKind::kAlarm, LogLevel::kError,
-        "node {:x} leads term {}, but {}. Some member lost its data and voted all the same, so "
-        "acknowledged writes may be missing there. This node keeps its data and takes nothing from "
-        "that leader. Stop all members, compare their data with raftkv-dump diff, and restore the "
-        "cluster from the one that is whole",
-        output.contradiction->leader.value(), output.contradiction->term.value(),
-        output.contradiction->what);
+    ++contradictions_;
+    LogEvent(EventKind::kAlarm, LogLevel::kError,
+             "node {:x} calls in term {}, but {}. Some members have come back from old copies of "
+             "their data, so "
+             "acknowledged writes may be missing on either side. This node keeps its data and "
+             "takes nothing from "
+             "that one. raftkvctl doctor shows the command for each choice",
+             output.contradiction->leader.value(), output.contradiction->term.value(),
+             output.contradiction->what);
   }
   if (output.append) backlog_.OnAppend(*output.append);
   ReportBacklog();
@@ -422,6 +429,9 @@ ReplicaStatus Replica::status() const {
   status.snapshots_installed = snapshots_installed_;
   status.hand_overs = hand_overs_;
   status.unheard_members = judge_.UnheardMembers();
+  status.lineage = core_->outline().lineage;
+  status.is_contradicted = core_->is_contradicted();
+  status.contradictions = contradictions_;
   status.clock = cluster_clock_;
   status.apply_lag = options_.tick * static_cast<int64_t>(backlog_.lag_ticks());
   return status;

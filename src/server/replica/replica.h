@@ -21,6 +21,7 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "raft/core.h"
+#include "raft/hold.h"
 #include "server/replica/election_story.h"
 #include "server/replica/member_changes.h"
 #include "server/replica/replica_io.h"
@@ -40,6 +41,8 @@ struct ReplicaOptions {
   // The longest time between two rounds of replication while writes wait (round_pacer.h).
   std::chrono::milliseconds round_spacing_max{3};
   uint32_t election_ticks = 10;  // as in raft::Options
+  // If so, the member begins with Hold::kCampaign, for a few seconds or until SetHold is called.
+  bool awaits_backup = false;
 };
 
 // Holds a replica's current state, and counters since its start.
@@ -69,6 +72,9 @@ struct ReplicaStatus {
   std::vector<NodeId> unheard_members;
   store::ClusterClock clock;
   std::chrono::milliseconds apply_lag{0};  // Backlog::lag_ticks
+  raft::Lineage lineage;
+  bool is_contradicted = false;  // as in raft::Core
+  uint64_t contradictions = 0;
 };
 
 // Holds a client's write: an encoded command, and the function that receives its result. `done` is
@@ -138,6 +144,8 @@ class Replica {
   void ChangeMembers(ConfigChange change, ConfigDone done, Time deadline);
   // Deletes the log entries up to `index` (see raft::Core::CutLog).
   void CutLog(Index index) { core_->CutLog(index); }
+  // From Hold::kCampaign on, the member votes only for a log that reaches `needed`.
+  void SetHold(raft::Hold hold, Index needed);
   // Gives Raft its shares of the budget, in place of those in its options.
   void FitTo(const MemoryBudget& memory) {
     const raft::Options usual;
@@ -161,7 +169,7 @@ class Replica {
   }
   void OnForwardRefused(Term bound_to, const std::vector<uint64_t>& request_ids,
                         ForwardRefusal reason);
-  void OnHealthNote(NodeId from, const HealthNote& note) { judge_.OnNote(from, note); }
+  void OnHealthNote(NodeId from, const HealthNote& note);
   // Reports that the data for `snapshot`, from the leader `from` of `term`, is staged. Returns
   // whether the core accepts the snapshot. If not, the data may be deleted.
   bool OnSnapshotReady(NodeId from, Term term, raft::SnapshotMeta snapshot);
@@ -189,8 +197,8 @@ class Replica {
   void FailEverything();
 
   // Returns whether the applied state has again all that clients may have seen before this start.
-  // No client may be served until then.
-  bool has_replayed() const { return has_replayed_; }
+  // No client may be served until then. It is also false while the member's data is in doubt.
+  bool has_replayed() const { return has_replayed_ && !is_withheld_; }
 
   // Returns whether a leader is known, or was a moment ago. Clients that require one should not get
   // errors from an election that succeeds at once.
@@ -277,9 +285,21 @@ class Replica {
   void AnswerReads();
   bool HasAppliedEnough(ReadNeeds needs, Index applied) const;
   bool IsOnlyBusy() const;
+  bool IsSoleVoter() const;
+  bool IsAlone() const;
   void NoticeEndOfReplay();
   void ExpireReads(Time now);
   void CarryOutReads(const raft::Output& output);
+
+  // In replica_holds.cc.
+  void FollowHold(Time now);
+  // Returns false if the hold keeps the message from the core.
+  bool PassesHold(const raft::Message& message);
+  bool LeadsOnHold() const {
+    return hold_ != raft::Hold::kNone && core_->role() == raft::Role::kLeader;
+  }
+  bool IsHeld(const std::string& command) const;
+  Status Refusal() const;
 
   // In replica_health.cc.
   void JudgeHealth();
@@ -298,6 +318,15 @@ class Replica {
 
   const LogPosition last_at_start_;
   bool has_replayed_;
+  raft::Hold hold_ = options_.awaits_backup ? raft::Hold::kCampaign : raft::Hold::kNone;
+  Time hold_ends_ = Time::max();
+  Index needed_for_vote_;
+  uint64_t held_until_tick_ = 0;  // counted as ticks_without_leader_
+  bool holds_campaign_ = false;
+  bool asks_leader_ = false;  // whether it serves
+  bool is_withheld_ = options_.awaits_backup || core_->is_contradicted();
+  Index commit_of_voters_;  // the highest that one has reported
+  uint64_t contradictions_ = 0;
   uint64_t ticks_without_leader_ = 0;
   std::vector<ReplicaRead> replay_waiters_;
   std::vector<ReplicaRead> leader_waiters_;

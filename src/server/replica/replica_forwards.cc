@@ -46,7 +46,7 @@ void Replica::ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> 
   std::vector<uint64_t> too_large;
   for (std::string& command : commands) {
     const uint64_t id = store::CommandRequestId(command);
-    if (!time_ms || !is_in_term || MustWaitForFormerLeader(command, now)) {
+    if (!time_ms || !is_in_term || MustWaitForFormerLeader(command, now) || IsHeld(command)) {
       not_now.push_back(id);
       continue;
     }

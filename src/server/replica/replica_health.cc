@@ -12,7 +12,8 @@ void Replica::JudgeHealth() {
                           .durable = core_->durable_index(),
                           .applied = core_->applied(),
                           .installs_snapshot = core_->installing().has_value(),
-                          .work = io_->SampleWork()};
+                          .work = io_->SampleWork(),
+                          .is_contradicted = core_->is_contradicted()};
   for (const auto& [to, note] : judge_.Tick(facts)) io_->SendHealthNote(to, note);
   const Health health = judge_.health();
   if (health != before) {

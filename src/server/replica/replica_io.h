@@ -63,7 +63,7 @@ class ReplicaIo {
   // --- Events. ---
   // Reports new commands about leases, before this member sends or acknowledges them.
   virtual void OnBacklog(BacklogUpdate update) = 0;
-  // Reports that Replica::has_replayed has become true.
+  // Reports that Replica::has_replayed may have changed.
   virtual void OnReplayed() {}
   // Reports that the role, the term or the known leader has changed.
   virtual void OnRoleChange(const raft::RoleChange& change) = 0;

@@ -17,6 +17,7 @@ constexpr uint64_t kElectionTimeoutsToWait = 3;
 
 void Replica::DispatchReads() {
   if (waiting_reads_.empty()) return;
+  if (LeadsOnHold()) return MoveAll(&waiting_reads_, &parked_reads_);
   const StatusOr<raft::ReadToken> token = core_->ReadIndex();
   if (token.ok()) {
     reads_[*token] = std::exchange(waiting_reads_, {});
@@ -62,10 +63,29 @@ bool Replica::awaits_first_leader() const {
          ticks_without_leader_ < kElectionTimeoutsToWait * options_.election_ticks;
 }
 
+bool Replica::IsSoleVoter() const {
+  const Membership& members = core_->membership();
+  return members.voters.size() == 1 && members.IsVoter(core_->id()) && !members.IsJoint();
+}
+
+bool Replica::IsAlone() const {
+  return !IsSoleVoter() && core_->leader().none() &&
+         ticks_without_leader_ >= kElectionTimeoutsToWait * options_.election_ticks;
+}
+
 // After a power failure, any entry of the log may have been applied before, and only a leader can
 // tell which. If none appears, the member goes by what it knows to be committed, because operators
 // need its data most when the majority is gone.
 void Replica::NoticeEndOfReplay() {
+  const Status refusal = Refusal();
+  const bool withholds = !refusal.ok() || (hold_ != raft::Hold::kNone && !IsAlone());
+  if (std::exchange(is_withheld_, withholds) != withholds) io_->OnReplayed();
+  if (!refusal.ok()) {
+    MoveAll(&leader_waiters_, &replay_waiters_);
+    for (const ReplicaRead& read : std::exchange(replay_waiters_, {})) read.ready(refusal);
+  }
+  if (withholds) return;
+
   if (!awaits_first_leader()) {
     if (has_leader()) MoveAll(&leader_waiters_, &replay_waiters_);
     for (const ReplicaRead& read : std::exchange(leader_waiters_, {})) read.ready(ErrNoLeader());
@@ -75,13 +95,7 @@ void Replica::NoticeEndOfReplay() {
     // An entry of a later term follows all committed entries of earlier terms.
     const bool is_certain = applied >= last_at_start_.index ||
                             core_->log().TermAt(applied).value_or(Term()) > last_at_start_.term;
-    const bool is_sole_voter = core_->membership().voters.size() == 1 &&
-                               core_->membership().IsVoter(core_->id()) &&
-                               !core_->membership().IsJoint();
-    const bool is_alone =
-        !is_sole_voter && core_->leader().none() &&
-        ticks_without_leader_ >= kElectionTimeoutsToWait * options_.election_ticks;
-    if (!is_certain && (!is_alone || applied < core_->commit())) return;
+    if (!is_certain && (!IsAlone() || applied < core_->commit())) return;
     if (!is_certain) {
       LogWarning("no leader says whether the entries after {} are committed: serving without them",
                  applied.value());
@@ -119,8 +133,11 @@ void Replica::ExpireReads(Time now) {
     });
     return reads->empty();
   };
-  expire(&replay_waiters_, ErrCatchingUp());
-  expire(&leader_waiters_, ErrNoLeader());
+  // Otherwise NoticeEndOfReplay is about to give them the real reason.
+  if (Refusal().ok()) {
+    expire(&replay_waiters_, ErrCatchingUp());
+    expire(&leader_waiters_, ErrNoLeader());
+  }
   std::erase_if(partial_reads_, [now](const std::pair<Index, ReplicaRead>& each) {
     if (each.second.deadline > now) return false;
     each.second.ready(ErrTimeout());

@@ -37,6 +37,7 @@ etcdserverpb::Member MemberRecord::OwnAttributes() const {
   etcdserverpb::Member self;
   self.set_id(identity_.id.value());
   self.set_name(options_.name);
+  self.set_backup_policy(backup_policy_);
   self.set_feature_level(store::kFeatureLevel);
   for (const Url& url : options_.advertise_client_urls) self.add_clienturls(url.ToString());
   if (ClusterHistory history = identity_.history->Get(); !history.id.none()) {
@@ -87,10 +88,10 @@ void MemberRecord::PublishUnlessStored() {
     return;
   }
   member_->Propose(store::CommandType::kMemberAttributes, self.SerializeAsString(), Term(),
-                   [this, had_id = !self.history().empty()](const Status& status) {
+                   [this, published = self.history()](const Status& status) {
                      if (!status.ok()) return PublishAgainUnlessStopped(status);
                      publishing_ = false;
-                     if (!had_id && !identity_.history->Get().id.none()) PublishAttributes();
+                     if (published != OwnAttributes().history()) PublishAttributes();
                    });
 }
 
@@ -129,12 +130,13 @@ void MemberRecord::NameHistory(Term term) {
 }
 
 void MemberRecord::LearnHistory() {
-  if (ClusterHistory known = identity_.history->Get(); !known.id.none()) {
+  const auto named = datadir::PublishedHistory(identity_.cluster_id, store_->Members());
+  ClusterHistory known = identity_.history->Get();
+  if (!known.id.none() && !(named && FollowsRollback(known, *named))) {
     if (known.origin != HistoryOrigin::kRestored) return;
     datadir::AddIdHolders(store_->Members(), &known);
     return identity_.history->Set(std::move(known));
   }
-  const auto named = datadir::PublishedHistory(identity_.cluster_id, store_->Members());
   if (!named) return;
   identity_.history->Set(*named);
   LogInfo("this cluster has {}", DescribeHistory(*named));

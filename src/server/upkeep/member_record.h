@@ -21,8 +21,10 @@ uint32_t CommonFeatureLevel(const Membership* membership, const store::KvStore& 
 class MemberRecord {
  public:
   // All arguments must outlive this object.
-  MemberRecord(const ServerOptions& options, LocalMember* member, Executor* executor)
+  MemberRecord(const ServerOptions& options, LocalMember* member, Executor* executor,
+               std::string backup_policy)
       : options_(options),
+        backup_policy_(std::move(backup_policy)),
         identity_(member->identity()),
         member_(member),
         executor_(executor),
@@ -41,7 +43,8 @@ class MemberRecord {
   // while this member leads in `term` and has applied the entries of all earlier terms, on the
   // thread that calls PublishClock.
   void NameHistory(Term term);
-  // Adopts the id that a leader has given to the history. Call it after members have published.
+  // Adopts the id that a leader has given to the history, or the history that it has begun after a
+  // rollback. Call it after members have published.
   void LearnHistory();
 
  private:
@@ -51,6 +54,7 @@ class MemberRecord {
   void PublishAgainUnlessStopped(const Status& status);
 
   const ServerOptions& options_;
+  const std::string backup_policy_;
   const MemberIdentity& identity_;
   LocalMember* const member_;
   Executor* const executor_;

@@ -1,5 +1,6 @@
 #include "server/upkeep/replica_check.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -80,7 +81,15 @@ void ReplicaCheck::Begin() {
 void ReplicaCheck::Ask() {
   ++asks_;
   std::erase_if(waiting_, [this](NodeId id) {
-    return TakeAnswer(id, member_->AskHash(id, revision_, [this] { return is_stopped_.load(); }));
+    const auto answer = member_->AskHash(id, revision_, [this] { return is_stopped_.load(); });
+    // A member that takes no entries may hold another history, which is no damage.
+    const bool is_apart =
+        std::ranges::any_of(member_->status().peers, [id](const raft::PeerStatus& peer) {
+          return peer.id == id && (peer.match.none() || peer.contact != raft::Contact::kHeard);
+        });
+    return TakeAnswer(id, answer.ok() && is_apart
+                              ? Status(Code::kOutOfRange, "it does not follow this leader")
+                              : answer);
   });
   if (waiting_.empty()) Conclude();
 }

@@ -46,6 +46,7 @@ class LocalMember {
   virtual void LimitWrites(uint64_t bytes) = 0;
   virtual void CutLog(Index index) = 0;
   virtual void ReadBarrier(Done done) = 0;
+  virtual void TransferLeadership(NodeId to) = 0;
   // Replicates a command on the member's own behalf. `only_in` is as in ReplicaWrite.
   virtual void Propose(store::CommandType type, const std::string& body, Term only_in,
                        Done done) = 0;

@@ -195,6 +195,10 @@ void Site::Repair() {
     if (AwaitWhole(had_leader ? 2 * kSecond : kRepairPatienceUs)) break;
     if (world_->now() > deadline)
       throw Stuck("the operator's commands don't make the cluster whole:" + ToString());
+    for (Host* host : *this) {
+      if (!had_leader && host->IsBehindBackup() && world_->rng.Percent(30))
+        host->ChooseRollback(datadir::RollbackChoice::Kind::kAccept);
+    }
     // `recover` refuses while a recovered cluster works, so after two tries the operator keeps that one.
     if (!had_leader && ChooseLeader(kept) == nullptr) kept = ChooseHistory(++choices > 2);
     if (Host* const leader = ChooseLeader(kept)) HealOne(leader);

@@ -207,11 +207,7 @@ Story::Cure Story::LoseEverything() {
     throw Violation(
         fmt::format("the restored cluster lacks write {}, which was backed up", shipped));
   }
-  const uint64_t restored_at = world_->now();
   Pass(8);
-  // Until a round of the backup has the corrected calendar, the new history may seem older than its
-  // parent. Another restore then asks which one is meant.
-  if (world_->now() - restored_at < 3 * kSecond) is_backup_clear_ = false;
   if (rng_.Percent(70)) return Cure::kUnaided;
   is_backup_clear_ = false;
   last->Mount(old);
@@ -220,7 +216,7 @@ Story::Cure Story::LoseEverything() {
 }
 
 // A member that goes back in time forgets its promises, and nothing on its volume can tell it so. That
-// is safe only while the others have all that it had, and hold no election.
+// is safe only while the others have all that it had, and hold no election. OldCopies plays the other cases.
 Story::Cure Story::PutOldCopyBack() {
   world_->Trace("MISHAP: a machine gets an old copy of its volume");
   world_->Count(Event::kOldCopy);

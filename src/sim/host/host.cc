@@ -102,7 +102,8 @@ Status Host::RunMember() {
   const Plan& plan = world_->plan();
   const std::shared_ptr<start::Started>& started = process_->started;
   static NodeObserver nobody;  // A timed run has too many entries for the checker.
-  NodeObserver* const observer = plan.node.is_timed ? &nobody : &truth_->cluster->checker;
+  NodeObserver* const observer =
+      plan.node.is_timed || plan.has_old_copies ? &nobody : &truth_->cluster->checker;
   RAFTKV_RETURN_IF_ERROR(node.Open({started, &started->data}, observer, this));
   if (auto record = wal::FirstStart::OfStarted(SimNode::kFirstStart, node.env()); record.ok()) {
     process_->first_start = *std::move(record);
@@ -112,6 +113,7 @@ Status Host::RunMember() {
   process_->identity.history->Set(started->standing.history);
   process_->options = plan.flags;
   process_->options.name = flags.name;
+  process_->options.initial_advertise_peer_urls = {ParseUrl(url()).value()};
   process_->scheduler = world_->make_scheduler(this);
   process_->supervisor = std::make_unique<start::Supervisor>(
       *started, static_cast<RunningMember*>(this), static_cast<Surroundings*>(this), node.env());
@@ -119,7 +121,8 @@ Status Host::RunMember() {
   process_->jobs = std::make_unique<server::MemberJobs>(
       process_->options, static_cast<LocalMember*>(this), &process_->executor,
       server::MemberJobs::Setup{plan.has_backup ? world_->backups->place() : nullptr,
-                                world_->rng.Between(500, 100'000), plan.mebibyte});
+                                world_->rng.Between(500, 100'000), plan.mebibyte,
+                                &process_->supervisor->rollbacks()});
   state()->SetClusterObserver([this] { process_->jobs->OnClusterChanged(); });
   node.StartRaft();
   process_->jobs->Start();
@@ -129,7 +132,7 @@ Status Host::RunMember() {
                             core.term().value(), core.last_index().value(),
                             core.applied().value()));
   process_->lacks_acknowledged = core.acknowledged().lost();
-  if (process_->lacks_acknowledged && !truth_->is_damaged()) {
+  if (process_->lacks_acknowledged && !truth_->is_damaged() && !plan.has_old_copies) {
     throw Violation(name_ + " believes that it lost what it acknowledged, but it has not");
   }
   return Status::Ok();

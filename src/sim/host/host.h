@@ -42,6 +42,9 @@ class Host final : private start::StartHost,
   Cluster* cluster() const { return runs() ? truth_->cluster : nullptr; }
   Scheduler& scheduler() const { return *process_->scheduler; }
   bool Suffers(sickness::Illness::Part part) const;
+  // Returns whether the member runs, but waits because its backup is newer.
+  bool IsBehindBackup() const;
+  HistoryId history_id() const { return history().id; }
 
   // --- The process (host.cc). ---
   void SwitchOn();
@@ -70,9 +73,10 @@ class Host final : private start::StartHost,
   // Leaves a database that can't be opened, and the machine off.
   void BreakDatabase();
 
-  // --- These do what `raftkvctl recover`, `member heal`, `move-leader` and `defrag` do. ---
+  // --- These do what `recover`, `member heal`, `rollback`, `move-leader` and `defrag` do. ---
   void RequestRecovery(const datadir::RecoverRequest& request);
   void MemberHeal(Host* other);
+  void ChooseRollback(datadir::RollbackChoice::Kind choice);
   void TransferLeadership(NodeId to) override;
   void Defragment();
   bool is_defragmenting() const { return runs() && process_->is_defragmenting; }
@@ -105,6 +109,7 @@ class Host final : private start::StartHost,
     std::unique_ptr<server::MemberJobs> jobs;
     std::unique_ptr<wal::FirstStart> first_start;
     const wal::FirstStart* founder = nullptr;  // answers other founders
+    start::Rollback without_data = start::Rollback::kNone;
     std::string end_reason;
     std::string traced_decision;
     std::map<NodeId, Host*> contacts;
@@ -136,6 +141,7 @@ class Host final : private start::StartHost,
   template <typename T>
   server::Reply<T> Call(Host* other, T refused, std::function<void(Respond<T>)> serve);
   Status CheckCaller(const start::Standing& caller);
+  start::Standing AsCaller() const { return {.member = id(), .history = history()}; }
   Host* Connect(NodeId to);
   void SendSnapshot(NodeId to);
   void RequireUnlessDamaged(const Status& snapshot) const;
@@ -155,16 +161,18 @@ class Host final : private start::StartHost,
   // host_views.cc: what the Starter and the Supervisor see.
   StatusOr<std::optional<start::Flags>> ClaimDirectory() override;
   Status ConvertEtcdData() override { return {Code::kUnimplemented, "etcd is not simulated"}; }
-  Status AnswerFounders(const wal::FirstStart* record) override;
+  Status AnswerFounders(const wal::FirstStart* record, start::Rollback state) override;
   start::Urls DiscoverPeers() override { return {}; }
   StatusOr<std::vector<std::string>> ListBackups() override;
   StatusOr<backup::Place*> ReachBackup() override;
+  StatusOr<std::vector<backup::Series>> ReadBackupEnds(ClusterId of) override;
   void OnDecision(const start::Decision& decision) override;
   int64_t WallMs() override { return process_->executor.WallMs(); }
   int64_t SteadyMs() override { return static_cast<int64_t>(node.clock().steady / kMillisecond); }
   uint64_t Random() override { return world_->rng.Next() | 1; }
   start::MemberView View() const override;
   bool ConfirmMajority() override;
+  void SetHold(raft::Hold hold, Index needed) override;
 
   // host_views.cc: what the jobs see.
   const server::MemberIdentity& identity() const override { return process_->identity; }

@@ -43,7 +43,7 @@ server::Reply<T> Host::Call(Host* other, T refused, std::function<void(Respond<T
 
 // As server::CallerCheck.
 Status Host::CheckCaller(const start::Standing& caller) {
-  const start::Admission admission = start::AdmitCaller(process_->started->standing, caller);
+  const start::Admission admission = start::AdmitCaller(AsCaller(), caller);
   if (admission == start::Admission::kAdmitted) {
     if (!node.removed_members().contains(caller.member)) return Status::Ok();
     return {Code::kFailedPrecondition, "the caller was removed", Reason::kRemoved};
@@ -64,7 +64,7 @@ Host* Host::Connect(NodeId to) {
       world_->now() < process_->refused_until[to]) {
     return nullptr;
   }
-  Status refusal = other->CheckCaller(process_->started->standing);
+  Status refusal = other->CheckCaller(AsCaller());
   if (refusal.ok() && other->node.id() != to) refusal = ErrOtherNode();
   if (refusal.ok()) {
     if (other->cluster() != cluster())
@@ -216,6 +216,7 @@ void Host::AnswerQuestions(Host* asker, const start::Questions& questions,
   start::Peer peer{.url = url(), .failure = runs() ? Status::Ok() : ErrNoResponse()};
   if (questions.founders.contains(url()))
     AnswerFounder(*asker, questions.founders.at(url()), &peer);
+  peer.without_data = process_->without_data;
   if (!runs()) return respond(peer);
   peer.standing = process_->supervisor->Answer(questions.own);
   peer.clock_ahead_ms = (clock_ahead_us - asker->clock_ahead_us) / 1000;

@@ -15,7 +15,8 @@ StatusOr<std::optional<start::Flags>> Host::ClaimDirectory() {
   return std::optional(flags);
 }
 
-Status Host::AnswerFounders(const wal::FirstStart* record) {
+Status Host::AnswerFounders(const wal::FirstStart* record, start::Rollback state) {
+  process_->without_data = state;
   process_->founder = record;
   return Status::Ok();
 }
@@ -26,7 +27,14 @@ StatusOr<std::vector<std::string>> Host::ListBackups() {
   return backup::FindBackupsOf(world_->backups->place(), flags.cluster, urls);
 }
 
-StatusOr<backup::Place*> Host::ReachBackup() { return world_->backups->place(); }
+StatusOr<backup::Place*> Host::ReachBackup() {
+  if (truth_) truth_->run = 0;  // a survivor is about to change its log without Raft
+  return world_->backups->place();
+}
+
+StatusOr<std::vector<backup::Series>> Host::ReadBackupEnds(ClusterId of) {
+  return backup::ReadAllEnds(world_->backups->place(), of);
+}
 
 void Host::OnDecision(const start::Decision& decision) {
   if (std::exchange(process_->traced_decision, decision.why) == decision.why) return;
@@ -37,14 +45,32 @@ start::MemberView Host::View() const {
   const server::ReplicaStatus raft = status();
   std::optional<uint64_t> cluster_ms;
   if (raft.clock.known()) cluster_ms = raft.clock.Read(process_->executor.Now());
-  return {history(),   *raft.membership, raft.leader, raft.first, {raft.last, raft.last_term},
-          raft.commit, raft.held_by_all, cluster_ms};
+  return {history(),
+          *raft.membership,
+          raft.leader,
+          raft.first,
+          {raft.last, raft.last_term},
+          raft.commit,
+          raft.held_by_all,
+          cluster_ms,
+          leads_in(),
+          raft.lineage,
+          raft.is_contradicted,
+          raft.contradictions};
 }
 
 bool Host::ConfirmMajority() {
   const server::Reply<Status> reply(&process_->executor);
   node.ReadBarrier(reply);
   return reply.Wait(std::chrono::seconds(2)) == Status::Ok();
+}
+
+bool Host::IsBehindBackup() const {
+  return runs() && process_->supervisor->Answer(std::nullopt).rollback != start::Rollback::kNone;
+}
+
+void Host::SetHold(raft::Hold hold, Index needed) {
+  node.Post([=](server::Replica& replica) { replica.SetHold(hold, needed); });
 }
 
 void Host::TransferLeadership(NodeId to) {

@@ -89,6 +89,16 @@ void Host::RequestRecovery(const datadir::RecoverRequest& request) {
   if (node.disk().dead()) Crash(CrashKind::kPower, 0);
 }
 
+void Host::ChooseRollback(datadir::RollbackChoice::Kind choice) {
+  const bool accepts = choice == datadir::RollbackChoice::Kind::kAccept;
+  world_->Trace(
+      fmt::format("the operator runs rollback {} on {}", accepts ? "accept" : "reject", name_));
+  node.disk().KillAfter(UINT64_MAX);
+  const Status written = datadir::WriteRollbackChoice(flags.data_dir, {choice}, node.env());
+  if (!written.ok() && !HasDiskFault()) throw Crashed(written.message());
+  if (node.disk().dead()) Crash(CrashKind::kPower, 0);
+}
+
 // Goes by the disk, and not by what the Starter says that it has done.
 void Host::NoticeDatabase() {
   const SimDisk& disk = node.disk();

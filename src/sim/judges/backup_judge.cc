@@ -22,7 +22,7 @@ Status ErrStorageFails() { return {Code::kUnavailable, "no response"}; }
 
 BackupJudge::BackupJudge(World* world)
     : world_(world),
-      place_({[this] { return Fails(3) ? ErrStorageFails() : Status::Ok(); },
+      place_({[this] { return !is_reachable_ || Fails(3) ? ErrStorageFails() : Status::Ok(); },
               std::bind_front(&BackupJudge::FinishUpload, this),
               std::bind_front(&BackupJudge::OnRemoved, this)}) {}
 
@@ -30,7 +30,12 @@ bool BackupJudge::Fails(uint64_t percent) const { return world_->Strikes(Fault::
 
 // An upload that fails may have taken effect, or may do so much later.
 Status BackupJudge::FinishUpload(const std::string& path, const std::string& bytes) {
-  if (world_->running->node.disk().dead()) return ErrStorageFails();
+  if (world_->running->node.disk().dead() || !is_reachable_) return ErrStorageFails();
+  if (world_->plan().has_old_copies) {
+    CheckOwner(path);
+    place_.Put(path, bytes);
+    return Status::Ok();
+  }
   CheckUpload(*world_->running, path, bytes);
   if (!Fails(10)) {
     Store(path, bytes);
@@ -48,13 +53,16 @@ void BackupJudge::CheckUpload(const Host& host, const std::string& path, const s
   const Checker& checker = host.cluster()->checker;
   const raft::Core& core = host.node.core();
   const auto continues = [&](const auto& other) {
-    return other.second.cluster == host.cluster() && other.second.had_copy &&
-           other.second.end >= core.first_index() && other.second.end <= core.applied();
+    return other.second.history == host.history_id() && other.second.site == host.site() &&
+           other.second.had_copy && other.second.end >= core.first_index() &&
+           other.second.end <= core.applied();
   };
   if (!series_.contains(SeriesOf(path)) && std::ranges::any_of(series_, continues)) {
     throw Violation(host.name() + " begins a new series, although its log continues one");
   }
-  const Series& series = series_.try_emplace(SeriesOf(path), Series{host.cluster()}).first->second;
+  const Series& series =
+      series_.try_emplace(SeriesOf(path), Series{host.cluster(), host.history_id(), host.site()})
+          .first->second;
   if (series.cluster != host.cluster()) throw Violation("histories mix in the backup: " + path);
   if (const auto file = ParsePath<backup::ChangesFile>(path)) {
     const StatusOr<backup::Changes> changes = backup::DecodeChanges(*file, bytes);
@@ -111,7 +119,14 @@ bool BackupJudge::CanRestore(uint64_t write) const {
          });
 }
 
+void BackupJudge::CheckOwner(const std::string& path) {
+  const Host& host = *world_->running;
+  if (sites_.try_emplace(SeriesOf(path), host.site()).first->second != host.site())
+    throw Violation(host.name() + " changes the backup of another site: " + path);
+}
+
 void BackupJudge::OnRemoved(const std::string& path) {
+  if (world_->plan().has_old_copies) return CheckOwner(path);
   Series& own = series_.at(SeriesOf(path));
   if (own.changes.erase(path) + own.copies.erase(path) == 0) return;
   world_->Count(Job::kBackupDeletion);

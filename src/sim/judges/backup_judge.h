@@ -16,7 +16,8 @@ class BackupJudge {
  public:
   explicit BackupJudge(World* world);
 
-  backup::Place* place() { return &place_; }
+  MemoryPlace* place() { return &place_; }
+  void SetReachable(bool is_reachable) { is_reachable_ = is_reachable; }
 
   // Checks that a member may delete its log up to `index`.
   void OnCut(const Host& host, Index index) const;
@@ -25,12 +26,15 @@ class BackupJudge {
   // Returns the last write that has become restorable at a site, or 0.
   uint64_t LastShipped(int site) { return last_shipped_[site]; }
   bool HasEverySeriesHadCopy() const;
+  bool CanRestore(uint64_t write) const;
   // Returns whether the backup still lacks a write of the cluster.
   bool IsBehind(const Cluster& cluster) const;
 
  private:
   struct Series {
     const Cluster* cluster = nullptr;
+    HistoryId history;
+    int site = 0;
     Index begin;  // of its first mark; a full copy will replace the entries up to there
     Index end;    // of its files of changes
     std::map<std::string, std::pair<Index, Index>> changes;  // the first and last entry, by path
@@ -47,10 +51,12 @@ class BackupJudge {
   void CheckUpload(const Host& host, const std::string& path, const std::string& bytes);
   void Store(const std::string& path, const std::string& bytes);
   void OnRemoved(const std::string& path);
-  bool CanRestore(uint64_t write) const;
+  void CheckOwner(const std::string& path);
 
   World* const world_;
   MemoryPlace place_;
+  bool is_reachable_ = true;
+  std::map<std::string, int> sites_;  // that began the series
   std::map<std::string, Series> series_;
   std::map<int, uint64_t> last_shipped_;  // by site
   std::set<uint64_t> ever_last_;

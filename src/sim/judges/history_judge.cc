@@ -4,10 +4,23 @@
 
 #include <algorithm>
 
+#include "datadir/markers.h"
 #include "sim/judges/backup_judge.h"
 
 namespace raftkv::sim {
 namespace {
+
+// A rollback keeps the log, so one checker judges both histories.
+ClusterHistory WithoutRollbacks(ClusterHistory history) {
+  for (const HistoryBranch& branch : std::exchange(history.ancestors, {})) {
+    if (branch.is_rollback) {
+      (history.ancestors.empty() ? history.id : history.ancestors.back().id) = branch.id;
+    } else {
+      history.ancestors.push_back(branch);
+    }
+  }
+  return history;
+}
 
 bool WasOnlyVoter(const wal::RecoveredLog& log, Index index, NodeId id) {
   Membership members = log.membership;
@@ -21,6 +34,13 @@ bool WasOnlyVoter(const wal::RecoveredLog& log, Index index, NodeId id) {
 
 void HistoryJudge::OnOpened(const Host& host, const datadir::Directory& directory, Truth* data) {
   const datadir::Recovered& found = directory.recovered;
+  if (world_->plan().has_old_copies) {
+    std::unique_ptr<Cluster>& only = clusters_[HistoryId()];
+    if (!only) only = std::make_unique<Cluster>(world_, 0, found.log.membership);
+    data->cluster = only.get();
+    return;
+  }
+  const HistoryId history = WithoutRollbacks(found.history).id;
   const NodeId id = directory.engine->identity().node;
   // Unless the database is as the member's last run has left it, its log is not known.
   const auto has_changed = [&](Cluster* cluster) {
@@ -29,11 +49,11 @@ void HistoryJudge::OnOpened(const Host& host, const datadir::Directory& director
     cluster->checker.OnDamaged(id);
     return true;
   };
-  if (!clusters_.contains(found.history.id)) {
+  if (!clusters_.contains(history)) {
     has_changed(data->cluster);
-    clusters_.emplace(found.history.id, Begin(host, directory, *data));
+    clusters_.emplace(history, Begin(host, directory, *data));
   }
-  Cluster* const cluster = clusters_.at(found.history.id).get();
+  Cluster* const cluster = clusters_.at(history).get();
   if (has_changed(cluster) && data->cluster == nullptr && found.log.membership.IsVoter(id)) {
     throw Violation(host.name() + " begins again under its id, and has forgotten its promises");
   }
@@ -47,11 +67,11 @@ std::unique_ptr<Cluster> HistoryJudge::Begin(const Host& host, const datadir::Di
   const datadir::Recovered& found = directory.recovered;
   const store::NodeIdentity& identity = directory.engine->identity();
   auto cluster = std::make_unique<Cluster>(world_, data.site, found.log.membership);
+  const std::vector<HistoryBranch> ancestors = WithoutRollbacks(found.history).ancestors;
   // A crash may have kept the nearest ancestors from ever running.
   const auto branch = std::ranges::find_if(
-      found.history.ancestors,
-      [this](const HistoryBranch& each) { return clusters_.contains(each.id); });
-  if (branch == found.history.ancestors.end()) {
+      ancestors, [this](const HistoryBranch& each) { return clusters_.contains(each.id); });
+  if (branch == ancestors.end()) {
     if (data.must_not_found)
       throw Violation(host.name() + " begins an empty cluster although it has a backup");
     return cluster;
@@ -96,7 +116,8 @@ void HistoryJudge::OnSetAside(const Host& host, const Truth& data,
       return other->checker.writes().contains(write);
     };
     if (id <= recovery || !acknowledged_.contains(id) || !data.log.Holds(position) ||
-        std::ranges::any_of(witnesses, keeps)) {
+        std::ranges::any_of(witnesses, keeps) ||
+        (host.HasFile(datadir::kRollbackMarker) && world_->backups->CanRestore(id))) {
       continue;
     }
     throw Violation(

@@ -120,6 +120,7 @@ Status SimNode::Recover(Process* process) {
       std::make_unique<WatchService>(options_.watch, recovered.kv_store.get(), rng_.Next());
   raft::Options raft = options_.raft;
   raft.id = id_;
+  raft.random = rng_.Next() | 1;
   raft.run = recovered.fence->run();
   RAFTKV_ASSIGN_OR_RETURN(process->commit_note,
                           wal::CommitNote::Open(kFence, recovered.log, &env_));

@@ -27,6 +27,7 @@ class MemoryPlace final : public backup::Place {
   explicit MemoryPlace(Hooks hooks) : hooks_(std::move(hooks)) {}
 
   void Put(const std::string& path, const std::string& bytes) { files_[path] = bytes; }
+  std::map<std::string, std::string> TakeAll() { return std::exchange(files_, {}); }
 
   std::string name() const override { return "memory"; }
   Status Prepare() override { return Status::Ok(); }

@@ -53,6 +53,7 @@ struct FakeMember : LocalMember {
 
   void SetFeatureLevel(uint32_t) override { FAIL() << "unexpected SetFeatureLevel"; }
   void LimitWrites(uint64_t) override { FAIL() << "unexpected LimitWrites"; }
+  void TransferLeadership(NodeId) override {}
   void CutLog(Index) override { FAIL() << "unexpected CutLog"; }
   void ReadBarrier(Done) override { FAIL() << "unexpected ReadBarrier"; }
   void LimitCompaction(std::function<bool()>) override { FAIL() << "unexpected LimitCompaction"; }

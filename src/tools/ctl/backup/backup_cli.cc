@@ -21,6 +21,10 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
                 "raftkvctl backup now", [as_json](const Context& c) {
                   return RunBackupNow(c.client, c.output, as_json());
                 });
+  commands->Add(group, "take-over",
+                "After a move to new addresses: give the cluster the series that it wrote before",
+                "raftkvctl backup take-over",
+                [](const Context& c) { return RunBackupTakeOver(c.client, c.output); });
   CLI::App* list = commands->Add(
       group, "list", {.only_reads = true},
       "Say which moments can be restored, and which files are missing",
@@ -68,9 +72,34 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
   }
 }
 
+void BackupCli::AddRollback(CLI::App* app, Subcommands* commands) {
+  using Choice = datadir::RollbackChoice::Kind;
+  CLI::App* group = AddCommand(app, "rollback", {.topic = HelpTopic::kBackups},
+                               "Choose between old copies of the data and a newer backup. Run it "
+                               "on one member's machine; it needs no login",
+                               "raftkvctl rollback accept /var/lib/raftkv/data");
+  group->require_subcommand(1);
+  const auto add = [&](const char* name, Choice choice, const char* help, const char* example) {
+    const auto run = [this, choice](const Subcommands::Context& c) {
+      return RunRollback(c.output, data_dir_, choice);
+    };
+    commands->Add(group, name, help, example, run)
+        ->add_option("data-dir,--data-dir", data_dir_, "The member's data directory")
+        ->required();
+  };
+  add("accept", Choice::kAccept,
+      "Say that you rolled back on purpose, best before the members start. It also ends the alert "
+      "about a rollback or an automatic restore",
+      "raftkvctl rollback accept /var/lib/raftkv/data");
+  add("reject", Choice::kReject,
+      "Have members that wait for a choice set their data aside, and restore the backup",
+      "raftkvctl rollback reject /var/lib/raftkv/data");
+}
+
 void BackupCli::AddTo(CLI::App* app, Subcommands* commands) {
   using Context = Subcommands::Context;
   AddBackup(app, commands);
+  AddRollback(app, commands);
   CLI::App* recover =
       commands->Add(app, "recover", {.topic = HelpTopic::kBackups},
                     "After the loss of a majority: make a surviving member a cluster of its own, "

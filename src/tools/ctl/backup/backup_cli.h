@@ -19,11 +19,13 @@ class BackupCli {
 
  private:
   void AddBackup(CLI::App* app, Subcommands* commands);
+  void AddRollback(CLI::App* app, Subcommands* commands);
 
   BackupSourceFlags source_;
   BackupRestoreFlags restore_;
   RecoverFlags recover_;
   std::string member_;
+  std::string data_dir_;
 };
 
 }  // namespace raftkv::tools::ctl

@@ -209,7 +209,9 @@ int RunBackupList(const Output& output, const BackupSourceFlags& flags, bool as_
     if (!survey.ok()) return FailBy(output, "backup list", survey.status());
     printer.Add(series, *survey);
   }
-  return printer.Finish((*source)->Choices());
+  const int code = printer.Finish((*source)->Choices());
+  const Status whole = (*source)->CheckIsNotHalfCopied();
+  return whole.ok() ? code : FailBy(output, "backup list", whole);
 }
 
 int RunBackupVerify(Client* client, bool must_compare, const Output& output,
@@ -247,7 +249,9 @@ int RunBackupVerify(Client* client, bool must_compare, const Output& output,
     }
     printer.Add(series, verified->survey, checks);
   }
-  return printer.Finish(source.Choices());
+  const int code = printer.Finish(source.Choices());
+  const Status whole = source.CheckIsNotHalfCopied();
+  return whole.ok() ? code : FailBy(output, "backup verify", whole);
 }
 
 int RunBackupNow(Client* client, const Output& output, bool as_json) {
@@ -273,6 +277,27 @@ int RunBackupNow(Client* client, const Output& output, bool as_json) {
     *output.out << "A full copy of revision " << response.revision() << " is in "
                 << response.place() << ", and was read back.\n";
   }
+  return kExitOk;
+}
+
+int RunBackupTakeOver(Client* client, const Output& output) {
+  constexpr const char* kCommand = "backup take-over";
+  const Progress progress("the leader checks that no other cluster writes to the former series");
+  raftkvpb::BackUpRequest request;
+  request.set_id(RandomId());
+  request.set_takes_over(true);
+  raftkvpb::BackUpResponse response;
+  while (response.series_taken_over() == 0) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(200));
+    const CallResult result = client->Read(
+        Bind<raftkvpb::Recovery>(&raftkvpb::Recovery::Stub::BackUp, request, &response));
+    if (result.verdict != Verdict::kDone) return Report(result, kCommand, output);
+    if (response.revision() != 0)
+      response.set_error("the leader runs an older version; upgrade it first");
+    if (!response.error().empty()) return Fail(output, kCommand, response.error(), kExitFailed);
+  }
+  *output.out << "This cluster now owns the " << response.series_taken_over()
+              << " series that it wrote to " << response.place() << " from its former addresses.\n";
   return kExitOk;
 }
 

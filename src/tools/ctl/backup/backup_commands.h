@@ -18,6 +18,7 @@ int RunBackupVerify(Client* client, bool must_compare, const Output& output,
 
 // Has the cluster write a full copy, and waits until that was read back.
 int RunBackupNow(Client* client, const Output& output, bool as_json);
+int RunBackupTakeOver(Client* client, const Output& output);
 
 struct BackupRestoreFlags : NewClusterFlags {
   std::string to = "latest";  // or a revision, or a time

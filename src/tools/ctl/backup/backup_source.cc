@@ -30,6 +30,7 @@ StatusOr<std::unique_ptr<BackupSource>> BackupSource::Open(const BackupSourceFla
   RAFTKV_ASSIGN_OR_RETURN(source->place_, backup::OpenPlace(flags.place));
   RAFTKV_ASSIGN_OR_RETURN(source->catalog_, backup::ReadCatalog(source->place(), flags.series));
   if (!flags.history.empty()) RAFTKV_RETURN_IF_ERROR(source->ChooseHistory(flags.history));
+  source->is_series_chosen_ = !flags.series.empty();
   return source;
 }
 
@@ -51,6 +52,20 @@ Status BackupSource::ChooseHistory(const std::string& typed) {
     return backup::AreOfOneHistory(series, chosen) ||
            (series.is_locked() && series.cluster == chosen.cluster);
   });
+  return Status::Ok();
+}
+
+Status BackupSource::CheckIsNotHalfCopied() const {
+  if (is_series_chosen_) return Status::Ok();
+  RAFTKV_ASSIGN_OR_RETURN(const auto all, backup::ReadOtherOutlines(place_.get(), "", catalog_));
+  for (const backup::Series& series : all) {
+    if (!backup::MayBeHalfCopied(series, &catalog_.back())) continue;
+    return {Code::kFailedPrecondition,
+            "the newest data may be in series " + series.name +
+                ", which has no intact mark. If it is being copied, wait for that. To "
+                "do without it, add --series " +
+                catalog_.back().name};
+  }
   return Status::Ok();
 }
 
@@ -99,6 +114,7 @@ Status BackupSource::WaitForMarkAfter(int64_t time_ms) {
 StatusOr<std::unique_ptr<backup::RebuiltState>> BackupSource::Rebuild(
     const backup::Target& target, const std::string& revision_flag) {
   if (target.time_ms) RAFTKV_RETURN_IF_ERROR(WaitForMarkAfter(*target.time_ms));
+  if (!target.time_ms && !target.revision) RAFTKV_RETURN_IF_ERROR(CheckIsNotHalfCopied());
   RAFTKV_ASSIGN_OR_RETURN(backup::RebuildOptions options, NewStateOptions());
   options.revision_flag = revision_flag;
   return backup::Rebuild(place(), catalog_, target, options, [this](const std::string& warning) {

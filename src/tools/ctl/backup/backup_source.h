@@ -50,6 +50,9 @@ class BackupSource {
   StatusOr<std::unique_ptr<backup::RebuiltState>> Rebuild(const backup::Target& target,
                                                           const std::string& revision_flag);
 
+  // Fails if a series that is not whole may be newer than all in the catalog.
+  Status CheckIsNotHalfCopied() const;
+
  private:
   BackupSource(const Output& output, std::string scratch_parent)
       : output_(output), scratch_parent_(std::move(scratch_parent)) {}
@@ -61,6 +64,7 @@ class BackupSource {
   const std::string scratch_parent_;
   std::unique_ptr<backup::Place> place_;
   std::vector<backup::Series> catalog_;
+  bool is_series_chosen_ = false;
   std::unique_ptr<ScratchDirectory> scratch_;
   int states_ = 0;
   Progress progress_{"reading the backup", Progress::kBytes};

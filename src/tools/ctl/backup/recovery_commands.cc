@@ -86,6 +86,7 @@ int RecoverStopped(const Output& output, const std::vector<std::string>& directo
                 "no survivor is intact; restore a backup, or try raftkv-dump salvage");
   }
   *output.out << datadir::DescribeLoss(*best, flags.request.keeps_revisions);
+  *output.out << "With --backup-to, it first takes the newer writes that the backup has.\n";
   if (flags.is_dry_run) return kExitOk;
   if (const Status asked = Request(best_directory, flags.request); !asked.ok()) {
     return Fail(output, kRecover, asked.message());
@@ -166,6 +167,27 @@ int RunRecover(const Output& output, const RecoverFlags& flags) {
                 "some of these members run and some don't; start all of them, or stop all");
   }
   return RecoverRunning(output, directories, flags);
+}
+
+int RunRollback(const Output& output, const std::string& data_dir,
+                datadir::RollbackChoice::Kind choice) {
+  constexpr const char* kCommand = "rollback";
+  const StatusOr<std::string> own = OwnDirectory(data_dir);
+  if (!own.ok()) return Fail(output, kCommand, own.status().message());
+  const mode_t mask = umask(022);  // as in Request
+  const Status written = datadir::WriteRollbackChoice(*own, {choice});
+  umask(mask);
+  if (!written.ok()) return Fail(output, kCommand, written.message());
+  *output.out << (choice == datadir::RollbackChoice::Kind::kAccept
+                      ? "The cluster keeps its data. If its backup is newer, it goes on as a new "
+                        "history with a raised revision, and the backup keeps the newer writes.\n"
+                      : "If the members wait for a choice, they set their data aside and restore "
+                        "the backup. That needs all of them, with --restore-if-empty.\n");
+  if (!IsInUse(*own)) {
+    *output.out << "Now start the members as usual. To call this off, remove " << *own << "/"
+                << datadir::kRollbackMarker << "\n";
+  }
+  return kExitOk;
 }
 
 int RunMemberHeal(Client* client, const Output& output, const std::string& member) {

@@ -1,4 +1,5 @@
-// Recovers from a lost majority, and heals a member. Every function prints and returns the exit code.
+// Recovers from a lost majority or a rollback, and heals a member.
+// Every function prints and returns the exit code.
 #pragma once
 
 #include <cstdint>
@@ -6,6 +7,7 @@
 #include <vector>
 
 #include "datadir/recover_request.h"
+#include "datadir/rollback_choice.h"
 #include "tools/ctl/commands.h"
 
 namespace raftkv::tools::ctl {
@@ -19,6 +21,10 @@ struct RecoverFlags {
 // Asks the best of the survivors in these directories to go on alone. The node does that itself,
 // because only it has the certificates to ask the other members: at once, or at its next start.
 int RunRecover(const Output& output, const RecoverFlags& flags);
+
+// Leaves the choice in the directory, where the node finds it at once or at its next start.
+int RunRollback(const Output& output, const std::string& data_dir,
+                datadir::RollbackChoice::Kind choice);
 
 int RunMemberHeal(Client* client, const Output& output, const std::string& member);
 

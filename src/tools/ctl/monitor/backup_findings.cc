@@ -22,7 +22,23 @@ Finding AboutBackup(Finding::Level level, std::string fact, std::string advice =
 
 Finding AboutForeignSeries(const raftkvpb::ReportResponse& report,
                            const raftkvpb::ForeignSeries& series) {
+  if (series.is_of_copy()) {
+    return AboutBackup(
+        Finding::Level::kProblem,
+        fmt::format("foreign writer: a copy of this cluster at other addresses has also written to "
+                    "{}: series {}, {}",
+                    report.backup_place(), series.name(), series.description()),
+        "Neither changes the other's series, but 'raftkvctl backup restore' now asks which is "
+        "meant. If this cluster has moved from there, run 'raftkvctl backup take-over'. If one is "
+        "a clone, give it its own --backup-to, and move its series out of this one.");
+  }
   const StatusOr<ClusterHistory> own = DecodeClusterHistory(report.history());
+  const bool is_rolled_back =
+      series.may_be_lost_data() &&
+      std::ranges::any_of(report.rollbacks(), &raftkvpb::BackupTrouble::is_problem);
+  const std::string how_to_keep =
+      is_rolled_back ? "run 'raftkvctl rollback accept DATA-DIR'"
+                     : "move the folder " + series.name() + " out of " + report.backup_place();
   return AboutBackup(
       series.may_be_lost_data() ? Finding::Level::kProblem : Finding::Level::kWarning,
       fmt::format("this cluster has {} (revision {}), but {} also holds other data with its "
@@ -31,9 +47,9 @@ Finding AboutForeignSeries(const raftkvpb::ReportResponse& report,
                   report.status().header().revision(), report.backup_place(), series.description()),
       fmt::format("Nothing deletes it. To go back to that data, stop this cluster and run "
                   "'raftkvctl backup restore {0} {1} --data-dir NEW' with each member's "
-                  "flags. To keep this cluster's data, move the folder {2} out of {0}. If "
+                  "flags. To keep this cluster's data, {2}. If "
                   "both clusters are in use, give each its own --backup-to.",
-                  report.backup_place(), series.flag(), series.name()));
+                  report.backup_place(), series.flag(), how_to_keep));
 }
 
 Finding AboutReadBack(const raftkvpb::MemberOverview& member, const std::string& fresh) {

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <sstream>
@@ -10,6 +11,7 @@
 #include "common/formats/moment.h"
 #include "common/formats/terminal.h"
 #include "common/ids/cluster_history.h"
+#include "common/text.h"
 #include "common/url.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/monitor/backup_findings.h"
@@ -21,6 +23,12 @@ namespace raftkv::tools::ctl {
 namespace {
 
 using raftkvpb::MemberOverview;
+
+// Such a member follows no leader on purpose, so its links are not to blame.
+bool WaitsAfterRollback(const MemberOverview& member) {
+  return member.report().status().leader() == 0 &&
+         std::ranges::any_of(member.report().rollbacks(), &raftkvpb::BackupTrouble::is_problem);
+}
 
 // Runs the checks on one overview.
 class Examination {
@@ -50,6 +58,9 @@ class Examination {
           &Examination::Certificates);
     Check("access", "client URLs are on loopback, or have TLS and authentication",
           &Examination::Access);
+    std::ranges::move(CheckRollbacks(overview_), std::back_inserter(findings_));
+    Check("settings", "the members report no difference in flags that must be alike",
+          &Examination::Settings);
     return std::move(findings_);
   }
 
@@ -120,6 +131,7 @@ class Examination {
   void Health(const MemberOverview& member) {
     if (!member.report().has_health()) return;
     const raftkvpb::MemberHealth& health = member.report().health();
+
     if (health.state() != "ok") {
       std::string state = EscapeText(health.state());
       std::ranges::replace(state, '_', ' ');
@@ -183,12 +195,41 @@ class Examination {
       Warning(list, "New features are refused until all members have them. Finish the upgrade.");
   }
 
+  void Settings() {
+    std::map<std::string, std::map<std::string, std::vector<std::string>>>
+        names;  // by flag and value
+    for (const MemberOverview& member : overview_.members()) {
+      for (const auto& setting : member.report().settings())
+        names[setting.first][setting.second].push_back(NameOf(member));
+    }
+    for (const auto& [flag, values] : names) {
+      if (values.size() == 1) continue;
+      std::vector<std::string> groups;
+      for (const auto& [value, members] : values)
+        groups.push_back((value.empty() ? "none" : value) + " on " + Join(members, ", "));
+      const std::string fact = EscapeControls(flag + " differs: " + Join(groups, "; "));
+      if (flag == "--backup-key-file") {
+        Problem(fact,
+                "A member with another key than the backup's can't continue or restore it. Give "
+                "all members the same.");
+      } else if (flag == "--backup-retention") {
+        Warning(fact, "The longest counts. Give all members the same.");
+      } else {
+        Warning(fact,
+                "The cluster behaves differently depending on which member leads or is asked. Give "
+                "all members the same.");
+      }
+    }
+  }
+
   void Replication(const MemberOverview& member) {
     constexpr uint64_t kBehindMax = 10'000;
     if (MetricOf(member, "raftkv_raft_lost_acknowledged") != 0) {
       Problem(NameOf(member) + " has lost entries that it had synced",
               "It fetches them from the leader. Unless an old copy was restored, its disk does not "
               "keep what it confirms: replace the disk.");
+    } else if (WaitsAfterRollback(member)) {
+      Problem(NameOf(member) + " follows no leader", "See the check 'rollback' first.");
     } else if (member.report().status().leader() == 0) {
       Problem(NameOf(member) + " hears no leader",
               "It can't serve clients. Check that it and the other members reach each other's peer "

@@ -11,4 +11,7 @@ namespace raftkv::tools::ctl {
 // Returns at least one finding.
 std::vector<Finding> CheckHistories(const raftkvpb::OverviewResponse& overview);
 
+// Also reports automatic restores.
+std::vector<Finding> CheckRollbacks(const raftkvpb::OverviewResponse& overview);
+
 }  // namespace raftkv::tools::ctl

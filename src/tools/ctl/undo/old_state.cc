@@ -182,8 +182,14 @@ StatusOr<OldState> FetchFromBackup(Client* client, const Output& output,
   RAFTKV_ASSIGN_OR_RETURN(const OwnSeries own, OwnSeries::Ask(client, source->catalog()));
   // Twins share the cluster id with which the names of their series begin.
   const bool is_chosen = flags.has_choice() && !own.is_in_catalog();
+  const size_t series_count = source->catalog().size();
   if (!is_chosen) RAFTKV_RETURN_IF_ERROR(KeepOwnPast(own, target, is_named, source.get()));
-  RAFTKV_ASSIGN_OR_RETURN(const auto rebuilt, source->Rebuild(target, "--rev"));
+  auto found = source->Rebuild(target, "--rev");
+  if (found.status().code() == Code::kOutOfRange && source->catalog().size() < series_count) {
+    return found.status().WithMessage(found.status().message() +
+                                      ". To look in another history, add --history");
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const auto rebuilt, std::move(found));
   if (!own.IsOwn(rebuilt->series())) {
     // Only now is it known when an ancestor that went on made the revision.
     if (!is_chosen &&
@@ -191,7 +197,7 @@ StatusOr<OldState> FetchFromBackup(Client* client, const Output& output,
       return ErrOtherHistory(own, *source);
     }
     *output.err << "raftkvctl: warning: the keys come from the series " << rebuilt->series().name
-                << ", which a cluster with another id has written\n";
+                << ", whose history has another id\n";
   }
   OldState old{nullptr, rebuilt->state().revision(), source->place()->name()};
   RAFTKV_ASSIGN_OR_RETURN(old.keys, StepFile::Make(flags.scratch_dir));

@@ -23,6 +23,7 @@
 #include "tools/dump/describe.h"
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/state_reader.h"
+#include "wal/entry_codec.h"
 #include "wal/keys.h"
 
 namespace raftkv::tools::dump {
@@ -139,6 +140,11 @@ class LogVerifier {
       if (key == kClusterHistoryKey) {
         Report(DecodeClusterHistory(it->value().ToStringView()).status(), key,
                "which history this member holds is not known; a start refuses");
+        continue;
+      }
+      if (key == wal::kLineageKey) {
+        Report(wal::DecodeLineageRecord(it->value().ToStringView()).status(), key,
+               "this log can't be told from that of an old copy; a start refuses");
         continue;
       }
       if (key == wal::kFormerClustersKey) {
