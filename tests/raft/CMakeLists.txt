@@ -12,6 +12,6 @@ raftkv_test(raft_random_test
 target_compile_options(raft_random_test PRIVATE -O1)
 
 raftkv_test(raft_test
-  SOURCES acknowledged_test.cc core_test.cc message_test.cc progress_test.cc quorum_test.cc raft_log_test.cc read_index_test.cc
+  SOURCES acknowledged_test.cc core_test.cc forks_test.cc message_test.cc progress_test.cc quorum_test.cc raft_log_test.cc read_index_test.cc
           scenario.cc scenario_test.cc
   DEPENDS raftkv_raft_sim)

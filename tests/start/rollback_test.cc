@@ -1,0 +1,97 @@
+// When a backup counts as newer than a log, and what the members then do.
+#include <gtest/gtest.h>
+
+#include "start/decide_rollback.h"
+
+namespace raftkv::start {
+namespace {
+
+using Step = RollbackDecision::Action;
+
+std::string UrlOfMember(uint64_t id) { return "http://n" + std::to_string(id) + ":2380"; }
+
+Membership ThreeVoters() {
+  Membership members;
+  for (uint64_t id = 1; id <= 3; ++id) {
+    members.voters.insert(NodeId(id));
+    members.info[NodeId(id)].peer_urls = {UrlOfMember(id)};
+  }
+  return members;
+}
+
+Step StepFor(Rollback own, Rollback second, Rollback third, bool has_successor = false) {
+  const std::vector<Peer> peers{{.url = UrlOfMember(2), .without_data = second},
+                                {.url = UrlOfMember(3), .without_data = third}};
+  return DecideRollback({.member = NodeId(1), .rollback = own}, ThreeVoters(),
+                        {.has_successor = has_successor}, peers)
+      .action;
+}
+
+TEST(RollbackTest, OnlyAllMembersTogetherSetTheirDataAside) {
+  using enum Rollback;
+  EXPECT_EQ(StepFor(kBehind, kNone, kNone), Step::kLag);
+  EXPECT_EQ(StepFor(kBehind, kEmpty, kEmpty), Step::kLag);
+  EXPECT_EQ(StepFor(kBehind, kNone, kNone, /*has_successor=*/true), Step::kWait);
+  EXPECT_EQ(StepFor(kBehind, kBehind, kNone), Step::kWait);
+  EXPECT_EQ(StepFor(kBehind, kBehind, kConflict), Step::kWait);
+  EXPECT_EQ(StepFor(kBehind, kBehind, kEmpty), Step::kRestore);
+  EXPECT_EQ(StepFor(kBehind, kSetAside, kSetAside), Step::kRestore);
+}
+
+TEST(RollbackTest, AChoiceAtOneMemberReachesAll) {
+  using enum Rollback;
+  EXPECT_EQ(StepFor(kBehind, kBehind, kAccepted), Step::kAccept);
+  EXPECT_EQ(StepFor(kConflict, kRejected, kNone), Step::kReject);
+  EXPECT_EQ(StepFor(kRejected, kRejected, kConflict), Step::kWait);
+  EXPECT_EQ(StepFor(kRejected, kRejected, kBehind), Step::kRestore);
+}
+
+class NewerBackupTest : public testing::Test {
+ protected:
+  backup::Series SeriesOf(const std::string& name, const ClusterHistory& history,
+                          uint64_t end) const {
+    return {.name = name,
+            .mark_name = {Index(end), 1},
+            .label = {.history = history,
+                      .owner = log_.site.addresses,
+                      .lineage = log_.outline.lineage},
+            .has_label = true};
+  }
+  bool IsNewer(const backup::Series& other) const {
+    return FindNewerBackup(log_, {own_, other}).has_value();
+  }
+
+  const backup::OwnLog log_{{HistoryId(1), ClusterId(7)},
+                            {ThreeVoters(), NodeId(1), {UrlOfMember(1)}},
+                            {raft::Lineage().With({Index(1), Term(1), 11}), Index(20)},
+                            Index(20),
+                            Index(18)};
+  backup::Series own_ = SeriesOf("own", log_.history, 20);
+};
+
+TEST_F(NewerBackupTest, ThePositionDecidesWithinAHistory) {
+  EXPECT_FALSE(IsNewer(SeriesOf("other", log_.history, 15)));
+  EXPECT_TRUE(IsNewer(SeriesOf("other", log_.history, 21)));
+  backup::Series forked = SeriesOf("other", log_.history, 15);
+  forked.label.lineage = forked.label.lineage.With({Index(10), Term(2), 22});
+  EXPECT_TRUE(IsNewer(forked));
+  forked.label.owner = {"clone:2380"};
+  EXPECT_FALSE(IsNewer(forked));
+}
+
+TEST_F(NewerBackupTest, ChangesAfterTheLastMarkCount) {
+  own_.changes = {{Index(21), Index(22)}};
+  EXPECT_TRUE(FindNewerBackup(log_, {own_}));
+}
+
+TEST_F(NewerBackupTest, ADescendantIsNewerUnlessTheClusterHasRunBesideIt) {
+  ClusterHistory restored =
+      RestoredHistory(log_.history, {Index(18), Term(1)}, 9, ClusterId(7), {});
+  restored.id = HistoryId(2);
+  EXPECT_TRUE(IsNewer(SeriesOf("child", restored, 3)));
+  own_.label.known["child"] = 1;
+  EXPECT_FALSE(IsNewer(SeriesOf("child", restored, 3)));
+}
+
+}  // namespace
+}  // namespace raftkv::start
