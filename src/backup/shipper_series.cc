@@ -130,7 +130,7 @@ Status Shipper::FindSeries(const store::AppliedRecord& applied) {
     if (!series.id().none() && !history.id.none() && series.id() != history.id) return true;
     if (is_owned && series.has_label) label.inherited.insert(series.name);
     // This also keeps older versions from taking the two for one backup.
-    if (!is_owned && !series.calendar.empty()) label.diverged_from.insert(series.name);
+    if (!is_owned && (series.has_label || series.latest)) label.diverged_from.insert(series.name);
     return !is_owned;
   });
   RAFTKV_RETURN_IF_ERROR(CheckKey(all));
