@@ -189,9 +189,10 @@ TEST_F(DumpDiffTest, NoRevisionInCommon) {
     node->Apply(more);
   });
   const ProgramResult result = Diff();
-  EXPECT_EQ(result.exit_code, kExitFine) << result.out;
+  EXPECT_EQ(result.exit_code, kExitProblems) << result.out;
+  EXPECT_THAT(result.out, HasSubstr("the key has another value or lease\n  where: key \"a\""));
   EXPECT_THAT(result.out, HasSubstr("there is no revision that can be read in both: A has 0 to 7, "
-                                    "B has 8 to 8; nothing was compared"));
+                                    "B has 8 to 8; so the newest states are compared"));
 }
 
 TEST_F(DumpDiffTest, OtherClustersAreSaidFirst) {

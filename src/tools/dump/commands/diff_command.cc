@@ -1,11 +1,13 @@
 // raftkv-dump diff: compares two members, or one member at two times. It compares what both have:
 // the log index by index, and the state at every revision that can be read in both. A difference is
-// a problem; what only one has, or what can't be compared, is a note.
+// a problem; what only one has, or what can't be compared, is a note. Without a revision in common,
+// it compares the newest states instead.
 #include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
 
+#include <fmt/core.h>
 #include <rocksdb/iterator.h>
 
 #include "common/formats/base64.h"
@@ -168,19 +170,31 @@ class Differ {
         report_(report),
         findings_(shown_max, [report](const Json& record) { ShowFinding(record, report); }) {}
 
-  Status Run() {
-    if (are_nodes()) CompareIdentity();
+  Status Run(bool only_newest) {
+    const bool compares_logs = are_nodes() && !only_newest;
+    if (compares_logs) CompareIdentity();
     for (const Side* side : {&a_, &b_}) {
       const Json json = ToJson(*side);
       report_->Print(SideText(json), json);
     }
-    if (are_nodes()) RAFTKV_RETURN_IF_ERROR(CompareLogs());
-    RAFTKV_RETURN_IF_ERROR(CompareStates());
+    if (compares_logs) RAFTKV_RETURN_IF_ERROR(CompareLogs());
+    for (const Side* side : {&a_, &b_}) NoteUnapplied(*side);
+    RAFTKV_RETURN_IF_ERROR(only_newest ? CompareNewestStates() : CompareStates());
     End();
     return Status::Ok();
   }
 
  private:
+  // Counts the keys of the two newest states.
+  struct NewestCounts {
+    uint64_t keys = 0;
+    uint64_t only_a = 0;
+    uint64_t only_b = 0;
+    uint64_t changed = 0;
+
+    uint64_t different() const { return only_a + only_b + changed; }
+  };
+
   // A backup has no log, and etcd's has nothing in common with raftkv's.
   bool are_nodes() const { return !a_.input->is_converted() && !b_.input->is_converted(); }
 
@@ -280,13 +294,55 @@ class Differ {
             : "neither is known to be committed: a leader decides, and Raft replaces the other");
   }
 
+  void NoteUnapplied(const Side& side) {
+    if (side.bounds.last <= side.applied.position.index) return;
+    unapplied_ += side.bounds.last - side.applied.position.index;
+    Note(kState, fmt::format("the state of {} is that of index {}, and its log goes on to {}; "
+                             "--newest applies all of it",
+                             side.name, Text(side.applied.position.index), Text(side.bounds.last)));
+  }
+
+  Status CountNewest(const OnDifference& on_difference) {
+    NewestCounts& counts = newest_.emplace();
+    const auto count = [&](const StateDifference& difference) {
+      ++(!difference.in_b ? counts.only_a : !difference.in_a ? counts.only_b : counts.changed);
+      on_difference(difference);
+    };
+    RAFTKV_ASSIGN_OR_RETURN(counts.keys,
+                            CompareNewest(a_.state_engine(), b_.state_engine(), count));
+    return Status::Ok();
+  }
+
+  std::string NewestText() const {
+    return fmt::format(
+        "{} of {} keys differ in the newest states: {} only in A, {} only in B, {} changed",
+        newest_->different(), newest_->keys, newest_->only_a, newest_->only_b, newest_->changed);
+  }
+
+  Status CompareNewestStates() {
+    agreement_ = "their newest states agree; older revisions were not compared";
+    RAFTKV_RETURN_IF_ERROR(CountNewest([this](const StateDifference& difference) {
+      if (!first_key_) first_key_ = difference.key;
+      Problem(kState, {.key = difference.key},
+              !difference.in_b   ? "only A has this key"
+              : !difference.in_a ? "only B has this key"
+                                 : "the key has another value or lease",
+              "");
+    }));
+    RAFTKV_RETURN_IF_ERROR(
+        CompareLeasesAndAccounts(a_.state_engine(), b_.state_engine(),
+                                 [this](const auto& what) { Problem(kState, {}, what, ""); }));
+    findings_.Done(kState, NewestText());
+    return Status::Ok();
+  }
+
   Status CompareStates() {
     const int64_t revision = std::min(a_.applied.revision, b_.applied.revision);
     const int64_t floor = std::max(a_.applied.compact_revision, b_.applied.compact_revision);
     if (floor > revision) {
       Note(kState, "there is no revision that can be read in both: A has " + Range(a_) +
-                       ", B has " + Range(b_) + "; nothing was compared");
-      return Status::Ok();
+                       ", B has " + Range(b_) + "; so the newest states are compared");
+      return CompareNewestStates();
     }
     if (revision <= 1) {
       Note(kState, std::string("one of them has no state yet") +
@@ -329,6 +385,11 @@ class Differ {
                    "\", the first revision " + RevisionText(*first_revision_);
     }
     findings_.Done(kState, looked_at);
+    if (a_.applied.revision == b_.applied.revision) return Status::Ok();
+    // A member that lags is no problem, but the verdict must not read as if the keys were the same.
+    RAFTKV_RETURN_IF_ERROR(CountNewest([](const StateDifference&) {}));
+    agreement_ += fmt::format(", which ends at revision {}; {}{}", revision, NewestText(),
+                              newest_->different() > 0 ? " (--newest lists them)" : "");
     return Status::Ok();
   }
 
@@ -371,14 +432,22 @@ class Differ {
   void End() {
     report_->Record(
         [&] {
-          return findings_.problems() == 0 ? std::string("they agree on all that both have")
-                                           : Text(findings_.problems()) + " difference(s)";
+          if (findings_.problems() > 0) return Text(findings_.problems()) + " difference(s)";
+          if (unapplied_ == 0) return agreement_;
+          return agreement_ + "; the states lack " + Text(unapplied_) + " entries of the logs";
         },
         [&] {
           Json json{{"type", "end"}, {"differences", findings_.problems()}};
           if (first_index_) json["first_index"] = first_index_->value();
           if (first_key_) json["first_key"] = ToBase64(*first_key_);
           if (first_revision_) json["first_revision"] = RevisionText(*first_revision_);
+          json["unapplied_entries"] = unapplied_;
+          if (newest_) {
+            json["newest"] = {{"keys", newest_->keys},
+                              {"only_a", newest_->only_a},
+                              {"only_b", newest_->only_b},
+                              {"changed", newest_->changed}};
+          }
           return json;
         });
   }
@@ -394,6 +463,9 @@ class Differ {
   const Side& b_;
   Report* const report_;
   Findings findings_;
+  std::string agreement_ = "they agree on all that both have";  // the verdict without problems
+  std::optional<NewestCounts> newest_;
+  uint64_t unapplied_ = 0;
   std::optional<Index> first_index_;
   std::optional<std::string> first_key_;
   std::optional<store::Revision> first_revision_;
@@ -402,12 +474,12 @@ class Differ {
 class DiffCommand : public Command {
  public:
   explicit DiffCommand(CLI::App* parent)
-      : Command(parent,
-                {.name = "diff",
-                 .description = "Where two directories, backups or files of etcd differ. Exit "
-                                "code 1 where they do, 0 where they agree on all that both "
-                                "have",
-                 .example = "raftkv-dump diff data/n1 data/n2"}) {
+      : Command(parent, {.name = "diff",
+                         .description =
+                             "Where two directories, backups or files of etcd differ. Exit "
+                             "code 1 where they do, 0 where they agree on all that both "
+                             "have. Without a revision in common, the newest states are compared",
+                         .example = "raftkv-dump diff data/n1 data/n2"}) {
     AddInput(&input_a_, "a");
     AddInput(&input_b_, "b");
     ConvertIn(&scratch_parent_);
@@ -418,12 +490,16 @@ class DiffCommand : public Command {
     app()->add_flag("--replay", replay_,
                     "First apply each log, in a copy, up to what both know to be committed: what "
                     "was not flushed before a crash is then compared too");
+    app()->add_flag("--newest", only_newest_,
+                    "Compare only the newest keys, values, leases, users and roles, whatever the "
+                    "revisions are. Applies each whole log first");
     app()->add_option("--scratch-dir", scratch_parent_,
                       "Where the copies go (default: $TMPDIR or /tmp)");
   }
 
  private:
   Status Prepare() override {
+    replay_ = replay_ || only_newest_;
     if (!replay_) return Status::Ok();
     RAFTKV_ASSIGN_OR_RETURN(scratch_a_, ScratchDirectory::Make(scratch_parent_));
     RAFTKV_ASSIGN_OR_RETURN(scratch_b_, ScratchDirectory::Make(scratch_parent_));
@@ -436,12 +512,13 @@ class DiffCommand : public Command {
     for (Side* side : {&a, &b}) RAFTKV_RETURN_IF_ERROR(Load(side));
     if (replay_) {
       const bool are_nodes = !input_a_.is_converted() && !input_b_.is_converted();
-      const Index through = are_nodes ? std::min(a.committed(), b.committed())
-                                      : std::max(a.committed(), b.committed());
+      const Index through = only_newest_ ? std::max(a.bounds.last, b.bounds.last)
+                            : are_nodes  ? std::min(a.committed(), b.committed())
+                                         : std::max(a.committed(), b.committed());
       RAFTKV_RETURN_IF_ERROR(Replay(&a, *scratch_a_, through));
       RAFTKV_RETURN_IF_ERROR(Replay(&b, *scratch_b_, through));
     }
-    RAFTKV_RETURN_IF_ERROR(Differ(&a, &b, shown_max_, report).Run());
+    RAFTKV_RETURN_IF_ERROR(Differ(&a, &b, shown_max_, report).Run(only_newest_));
     for (const Side* side : {&a, &b}) RAFTKV_RETURN_IF_ERROR(side->directory->CheckNotRunning());
     return Status::Ok();
   }
@@ -449,6 +526,7 @@ class DiffCommand : public Command {
   Input input_a_;
   Input input_b_;
   bool replay_ = false;
+  bool only_newest_ = false;
   std::string scratch_parent_;
   uint64_t shown_max_ = 20;
   std::unique_ptr<ScratchDirectory> scratch_a_;

@@ -1,6 +1,7 @@
 #include "tools/dump/read/state_compare.h"
 
 #include <memory>
+#include <utility>
 
 #include "store/engine/kv_kinds.h"
 #include "store/mvcc/whole_records.h"
@@ -86,6 +87,39 @@ class Versions {
   Records records_;
 };
 
+// The keys that exist at the newest revision.
+class NewestKeys {
+ public:
+  explicit NewestKeys(store::Engine* engine) : records_(engine, store::kDataKind) { SkipToLive(); }
+
+  bool Valid() const { return damage_.ok() && records_.Valid(); }
+  void Next() {
+    records_.Next();
+    SkipToLive();
+  }
+  std::string_view key() const { return key_; }
+  std::pair<std::string_view, int64_t> value() const { return {record_.value, record_.lease}; }
+  Status status() const { return damage_.ok() ? records_.status() : damage_; }
+
+ private:
+  void SkipToLive() {
+    for (std::string key; records_.Valid(); records_.Next()) {
+      store::Revision revision;
+      damage_ = store::DecodeDataKey(records_.key(), &key, &revision);
+      if (!damage_.ok()) return;
+      if (key == key_) continue;  // an older version
+      key_ = key;
+      damage_ = store::DecodeDataRecord(records_.key(), records_.value(), &record_);
+      if (!damage_.ok() || !record_.tombstone) return;
+    }
+  }
+
+  Records records_;
+  std::string key_;
+  store::DataRecord record_;
+  Status damage_;
+};
+
 template <typename Side>
 StatusOr<uint64_t> Merge(Side* a, Side* b, const OnDifference& on_difference) {
   uint64_t compared = 0;
@@ -115,6 +149,15 @@ StatusOr<uint64_t> CompareVersions(store::Engine* a, store::Engine* b, int64_t f
                                    int64_t revision, const OnDifference& on_difference) {
   Versions of_a(a, floor, revision);
   Versions of_b(b, floor, revision);
+  RAFTKV_RETURN_IF_ERROR(of_a.status());
+  RAFTKV_RETURN_IF_ERROR(of_b.status());
+  return Merge(&of_a, &of_b, on_difference);
+}
+
+StatusOr<uint64_t> CompareNewest(store::Engine* a, store::Engine* b,
+                                 const OnDifference& on_difference) {
+  NewestKeys of_a(a);
+  NewestKeys of_b(b);
   RAFTKV_RETURN_IF_ERROR(of_a.status());
   RAFTKV_RETURN_IF_ERROR(of_b.status());
   return Merge(&of_a, &of_b, on_difference);

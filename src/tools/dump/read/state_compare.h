@@ -1,4 +1,4 @@
-// Compares two applied states, over the revisions that both can still read.
+// Compares two applied states.
 #pragma once
 
 #include <cstdint>
@@ -26,6 +26,11 @@ using OnDifference = std::function<void(const StateDifference&)>;
 // one pass and keeps nothing in memory.
 StatusOr<uint64_t> CompareVersions(store::Engine* a, store::Engine* b, int64_t floor,
                                    int64_t revision, const OnDifference& on_difference);
+
+// Compares the keys that exist in each state, by their values and leases, whatever the revisions are.
+// A difference has the user's key. Returns how many keys either state has.
+StatusOr<uint64_t> CompareNewest(store::Engine* a, store::Engine* b,
+                                 const OnDifference& on_difference);
 
 // Compares every record of one kind (store/engine/kv_kinds.h). The records can be expected to match
 // only if both states are at the same applied index.
