@@ -43,7 +43,7 @@ struct Output {
 // Records how far a report got, so that another process can finish it after a crash.
 struct ReportState {
   bool begun = false;   // something has been written
-  size_t problems = 0;  // the number of problems written
+  size_t problems = 0;  // the number of problems found
 };
 
 // Writes records and counts problems. Buffers, since a dump may have millions of lines. Not
@@ -69,6 +69,9 @@ class Report {
   // Reports that something is wrong with the directory. `fields` are added to the JSON record, for
   // programs.
   void Problem(const std::string& what, const Json& fields = Json::object());
+
+  // Counts problems that a limit hides. Call it only after one was reported.
+  void CountHiddenProblems(size_t count) { state_.problems += count; }
 
   // Closes the JSON document. Nothing may be written afterwards.
   void Finish();

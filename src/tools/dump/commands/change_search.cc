@@ -124,6 +124,7 @@ void ChangeSearch::End() const {
   if (first_ == 0 || first_ > reached_) {
     return report_->Print("0 changes: no revision of that time is stored here", json);
   }
+  if (shown_ == query_.limit) json["limited"] = true;
   json["first_revision"] = first_;
   json["last_revision"] = reached_;
   report_->Print(fmt::format("{} changes found in revisions {} to {}{}", shown_, first_, reached_,

@@ -8,6 +8,7 @@
 #include "tools/ctl/printer.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
+#include "tools/dump/commands/left_out.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/dump/rebuild/rebuild_flags.h"
 #include "tools/support/progress.h"
@@ -169,10 +170,7 @@ Status KeysCommand::RunOn(const NodeDirectory& directory, Report* report) {
   uint64_t shown = 0;
   RAFTKV_RETURN_IF_ERROR(Show(engine, revision, &shown, report));
   if (revision_ == 0) ReportNotShown(directory, report);
-  const std::string what = history_ ? "versions" : "keys";
-  const bool limited = limit_ && shown == *limit_;
-  report->Print(std::to_string(shown) + " " + what + (limited ? " shown, as --limit says" : ""),
-                Json{{"type", "end"}, {what, shown}, {"problems", report->problems()}});
+  ReportCount(history_ ? "versions" : "keys", shown, limit_, report);
   return Status::Ok();
 }
 

@@ -14,6 +14,7 @@
 #include "tools/ctl/requests.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
+#include "tools/dump/commands/left_out.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/support/text.h"
 
@@ -127,8 +128,7 @@ Status LeasesCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_RETURN_IF_ERROR(read);
   RAFTKV_RETURN_IF_ERROR(reading);
   ReportNotShown(directory, report);
-  report->Print(std::to_string(shown) + " leases",
-                Json{{"type", "end"}, {"leases", shown}, {"problems", report->problems()}});
+  ReportCount("leases", shown, limit_, report);
   return Status::Ok();
 }
 

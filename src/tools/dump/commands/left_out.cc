@@ -58,4 +58,12 @@ void ReportLeftOut(const NodeDirectory& directory, Index shown, std::string_view
   }
 }
 
+void ReportCount(const std::string& what, uint64_t shown, std::optional<uint64_t> limit,
+                 Report* report) {
+  Json json{{"type", "end"}, {what, shown}, {"problems", report->problems()}};
+  if (shown == limit) json["limited"] = true;
+  report->Print(
+      fmt::format("{} {}{}", shown, what, shown == limit ? " shown, as --limit says" : ""), json);
+}
+
 }  // namespace raftkv::tools::dump

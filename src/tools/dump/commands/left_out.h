@@ -1,6 +1,9 @@
 // Tells the user when a command shows less than the node may have served.
 #pragma once
 
+#include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
 
 #include "common/types.h"
@@ -18,5 +21,10 @@ inline constexpr std::string_view kReplayTheRest =
 // acknowledged entries that its log no longer has.
 void ReportLeftOut(const NodeDirectory& directory, Index shown, std::string_view advice,
                    Report* report);
+
+// Writes the last record of a list of `what`. If `limit` was reached, it says so, because `shown` may
+// then not be all that there are.
+void ReportCount(const std::string& what, uint64_t shown, std::optional<uint64_t> limit,
+                 Report* report);
 
 }  // namespace raftkv::tools::dump

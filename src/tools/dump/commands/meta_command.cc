@@ -41,7 +41,8 @@ Json FamiliesJson(store::Engine* engine) {
     json.push_back(
         {{"name", name},
          {"sst_bytes", engine->IntProperty(handle, "rocksdb.total-sst-files-size")},
-         {"memtable_bytes", engine->IntProperty(handle, "rocksdb.cur-size-all-mem-tables")}});
+         {"memtable_bytes", engine->IntProperty(handle, "rocksdb.cur-size-all-mem-tables")},
+         {"blob_bytes", engine->IntProperty(handle, "rocksdb.total-blob-file-size")}});
   }
   return json;
 }

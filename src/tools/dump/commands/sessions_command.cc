@@ -9,6 +9,7 @@
 #include "store/records/session.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
+#include "tools/dump/commands/left_out.h"
 #include "tools/dump/facts.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/support/text.h"
@@ -109,8 +110,7 @@ Status SessionsCommand::RunOn(const NodeDirectory& directory, Report* report) {
         return true;
       }));
   ReportNotShown(directory, report);
-  report->Print(std::to_string(shown) + " sessions",
-                Json{{"type", "end"}, {"sessions", shown}, {"problems", report->problems()}});
+  ReportCount("sessions", shown, limit_, report);
   return Status::Ok();
 }
 

@@ -39,6 +39,8 @@ Json FamilyJson(store::Engine* engine, rocksdb::ColumnFamilyHandle* handle) {
   return {{"name", data.name},
           {"bytes", data.size},
           {"files", data.file_count},
+          {"blob_bytes", data.blob_file_size},
+          {"blob_files", data.blob_file_count},
           // In memory here, because a start replays it from the WAL.
           {"wal_bytes", engine->IntProperty(handle, "rocksdb.cur-size-all-mem-tables")},
           {"levels", levels}};
@@ -78,13 +80,19 @@ StatusOr<uint64_t> CountLiveKeys(store::Engine* engine, int64_t revision,
   return keys;
 }
 
+std::string BlobFilesText(const Json& sizes) {
+  if (sizes["blob_files"] == 0) return "";
+  return "; " + HumanBytes(sizes["blob_bytes"].get<uint64_t>()) + " of large values in " +
+         sizes["blob_files"].dump() + " blob files";
+}
+
 std::string FamilyText(const Json& family) {
   std::string text =
       HumanBytes(family["bytes"].get<uint64_t>()) + " in " + family["files"].dump() + " tables";
   for (const Json& level : family["levels"]) {
     text += ", L" + level["level"].dump() + " " + HumanBytes(level["bytes"].get<uint64_t>());
   }
-  return text;
+  return text + BlobFilesText(family);
 }
 
 std::string StartText(const Json& start) {
@@ -207,20 +215,27 @@ Json ReadOutside(const std::string& path, const std::string& why) {
   std::getline(std::ifstream(path + "/" + datadir::kMemberMarker), name);
   uint64_t tables = 0;
   uint64_t bytes = 0;
+  uint64_t blob_files = 0;
+  uint64_t blob_bytes = 0;
   std::error_code error;
   std::filesystem::directory_iterator it(path + "/db", error);
   for (; !error && it != std::filesystem::directory_iterator(); it.increment(error)) {
-    if (it->path().extension() != ".sst") continue;
+    const bool is_blob = it->path().extension() == ".blob";
+    if (!is_blob && it->path().extension() != ".sst") continue;
     std::error_code gone;
-    ++tables;
+    ++(is_blob ? blob_files : tables);
     const uint64_t size = it->file_size(gone);
-    if (!gone) bytes += size;
+    if (!gone) (is_blob ? blob_bytes : bytes) += size;
   }
   const StatusOr<store::WalScan> wal = store::ScanWalFiles(path + "/db");
   return {{"type", "summary"},
           {"path", path},
           {"node_name", name.empty() ? Json(nullptr) : Json(name)},
-          {"tables", {{"files", tables}, {"bytes", bytes}}},
+          {"tables",
+           {{"files", tables},
+            {"bytes", bytes},
+            {"blob_files", blob_files},
+            {"blob_bytes", blob_bytes}}},
           {"wal", wal.ok() ? WalJson(*wal) : Json(nullptr)},
           {"start", {{"would_start", false}, {"why", why}}}};
 }
@@ -228,10 +243,11 @@ Json ReadOutside(const std::string& path, const std::string& why) {
 std::string OutsideText(const Json& json) {
   std::string out;
   AppendLine("node", Words(json["node_name"]) + " (the database can't be opened)", &out);
-  AppendLine(
-      "tables",
-      json["tables"]["files"].dump() + ", " + HumanBytes(json["tables"]["bytes"].get<uint64_t>()),
-      &out);
+  AppendLine("tables",
+             json["tables"]["files"].dump() + ", " +
+                 HumanBytes(json["tables"]["bytes"].get<uint64_t>()) +
+                 BlobFilesText(json["tables"]),
+             &out);
   AppendLine("WAL", json["wal"].is_null() ? "damaged" : WalText(json["wal"]), &out);
   AppendLine("would start", StartText(json["start"]), &out);
   return out;

@@ -105,6 +105,7 @@ void ShowFinding(const Json& record, Report* report) {
     report->Problem(text ? FindingText(record) : FieldText(record, "what"), fields);
     return;
   }
+  report->CountHiddenProblems(record.value("not_shown", size_t{0}));
   report->Record([&] { return type == kNote ? "note: " + FindingText(record) : CheckText(record); },
                  [&] { return record; });
 }
