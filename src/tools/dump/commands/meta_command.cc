@@ -11,6 +11,7 @@
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/support/text.h"
+#include "wal/keys.h"
 #include "wal/log_store.h"
 
 namespace raftkv::tools::dump {
@@ -22,12 +23,34 @@ struct Meta {
   StatusOr<ClusterHistory> history = Status(Code::kNotFound, "not read");
   LogMeta log;
   LogBounds bounds;
+  StatusOr<raft::Lineage> lineage = raft::Lineage();
   std::optional<Term> last_term;
   StatusOr<store::AppliedRecord> applied = Status(Code::kNotFound, "nothing was flushed");
   // What the applied state knows of the cluster, as of the applied record.
   StatusOr<store::ClusterState> cluster = Status(Code::kNotFound, "not read");
   StatusOr<store::AuthState> auth = Status(Code::kNotFound, "not read");
 };
+
+// Directories of version 0.4.0 and older have no such record.
+StatusOr<raft::Lineage> ReadStoredLineage(store::Engine* engine) {
+  std::string record;
+  const rocksdb::Status status =
+      engine->db()->Get({}, engine->raft_meta(), wal::kLineageKey, &record);
+  if (status.IsNotFound()) return raft::Lineage();
+  RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(status, "reading its record"));
+  return wal::DecodeLineageRecord(record);
+}
+
+Json LineageJson(const StatusOr<raft::Lineage>& lineage) {
+  if (!lineage.ok()) return nullptr;
+  Json json = Json::array();
+  for (const raft::Lineage::Period& period : lineage->periods()) {
+    json.push_back({{"term", period.term.value()},
+                    {"first_index", period.first.value()},
+                    {"id", period.id == 0 ? Json(nullptr) : Json(IdText(period.id))}});
+  }
+  return json;
+}
 
 Json FamiliesJson(store::Engine* engine) {
   Json json = Json::array();
@@ -65,6 +88,7 @@ Json ToJson(const NodeDirectory& directory, const Meta& meta) {
           {"membership",
            meta.log.membership.ok() ? MembershipJson(*meta.log.membership) : Json(nullptr)},
           {"log", std::move(log)},
+          {"lineage", LineageJson(meta.lineage)},
           {"applied", AppliedJson(meta.applied)},
           {"configuration", meta.cluster.ok() && meta.cluster->configuration
                                 ? MembershipJson(*meta.cluster->configuration)
@@ -89,6 +113,8 @@ std::string MetaText(const Json& json) {
         family.erase("name");
         line(label, Words(family));
       }
+    } else if (name == "lineage" && !value.empty()) {
+      for (const Json& period : value) line(name, Words(period));
     } else if (name == "history") {
       line(name, HistoryText(value));
     } else if (name == "wal" && !value.is_null()) {
@@ -167,6 +193,7 @@ Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   meta.identity = engine->identity();
   meta.history = ReadHistory(directory);
   meta.log = ReadLogMeta(engine);
+  meta.lineage = ReadStoredLineage(engine);
   RAFTKV_ASSIGN_OR_RETURN(meta.bounds, ReadLogBounds(engine, meta.log));
   RAFTKV_ASSIGN_OR_RETURN(meta.last_term, ReadLastTerm(engine, meta.bounds));
   store::Engine* const state = StateOf(directory);
@@ -182,6 +209,7 @@ Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   ReportUnlessOk(meta.cluster.status(), "the applied configuration and alarms", report);
   ReportUnlessOk(meta.auth.status(), "the users and roles", report);
   ReportUnlessOk(meta.history.status(), "the history", report);
+  ReportUnlessOk(meta.lineage.status(), "the lineage", report);
   CheckTogether(meta, report);
   RAFTKV_RETURN_IF_ERROR(CheckAppliedTerm(engine, meta, report));
   if (!quick_) {
