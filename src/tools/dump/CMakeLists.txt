@@ -71,6 +71,7 @@ raftkv_library(raftkv_dump
     read/wal_records.cc
     read/history_reader.cc
     rebuild/timeline.cc
+    read/time_of_day.cc
   DEPENDS raftkv_ctl raftkv_tools_support raftkv_replay raftkv_datadir
           nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_options(raftkv_dump PRIVATE ${RAFTKV_TOOL_CODE})

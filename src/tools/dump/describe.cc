@@ -343,7 +343,8 @@ StatusOr<Json> DescribeCommand(std::string_view payload, const DescribeOptions& 
   RAFTKV_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(payload));
   RAFTKV_ASSIGN_OR_RETURN(Json json, DescribeBody(command, options));
   json["request_id"] = IdText(command.request_id);
-  json["time_ms"] = command.time_ms;
+  json["time_ms"] =
+      options.times ? options.times->OfEntry(options.index, command.time_ms) : command.time_ms;
   if (command.session.present()) {
     json["session"] = EscapeText(command.session.client);
     json["sequence"] = command.session.sequence;

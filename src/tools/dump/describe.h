@@ -7,6 +7,7 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "decode/decoder.h"
+#include "tools/dump/read/time_of_day.h"
 #include "tools/dump/report.h"
 #include "wal/entry_codec.h"
 
@@ -15,6 +16,9 @@ namespace raftkv::tools::dump {
 struct DescribeOptions {
   bool values = false;  // the bytes of values, not only their size
   const decode::Decoder* decoder = nullptr;
+  // With these two, the command's stamp becomes the time of day.
+  const TimeOfDay* times = nullptr;
+  Index index = {};
 };
 
 std::string_view EntryKindName(EntryKind kind);

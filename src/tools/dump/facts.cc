@@ -24,14 +24,14 @@ uint32_t FormatVersion(const store::NodeIdentity& identity,
   return has_apart ? 2 : identity.format_version;
 }
 
-Json AppliedJson(const StatusOr<store::AppliedRecord>& applied) {
+Json AppliedJson(const StatusOr<store::AppliedRecord>& applied, const TimeOfDay& times) {
   if (!applied.ok()) return nullptr;
   return {{"index", applied->position.index.value()},
           {"term", applied->position.term.value()},
           {"revision", applied->revision},
           {"compact_revision", applied->compact_revision},
           {"compacted_to", applied->compacted_to},
-          {"time_ms", applied->time_ms},
+          {"time_ms", times.OfStamp(applied->time_ms)},
           {"sessions", applied->sessions},
           {"bumped_to", applied->bumped_to},
           {"leases", applied->leases},

@@ -10,6 +10,7 @@
 #include "store/records/applied_record.h"
 #include "store/rights/auth_state.h"
 #include "store/tables/cluster_state.h"
+#include "tools/dump/read/time_of_day.h"
 #include "tools/dump/report.h"
 
 namespace raftkv::tools::dump {
@@ -21,7 +22,7 @@ Json HardStateJson(const StatusOr<HardState>& state);
 // Returns the directory's format: 2 once a value is kept apart, which the applied record says.
 uint32_t FormatVersion(const store::NodeIdentity& identity,
                        const StatusOr<store::AppliedRecord>& applied);
-Json AppliedJson(const StatusOr<store::AppliedRecord>& applied);
+Json AppliedJson(const StatusOr<store::AppliedRecord>& applied, const TimeOfDay& times);
 // Returns whether authentication is on, and how many users and roles there are.
 Json AuthJson(const StatusOr<store::AuthState>& auth);
 Json AlarmsJson(const StatusOr<store::ClusterState>& cluster);

@@ -45,6 +45,7 @@ struct Side {
   ClusterHistory history;
   LogMeta meta;
   LogBounds bounds;
+  TimeOfDay times;
   store::AppliedRecord applied;
 
   store::Engine* log_engine() const { return directory->engine(); }
@@ -73,6 +74,7 @@ Status Load(Side* side) {
     if (!side->meta.before_first.ok()) return side->meta.before_first.status();
     RAFTKV_ASSIGN_OR_RETURN(side->bounds, ReadLogBounds(side->log_engine(), side->meta));
     RAFTKV_ASSIGN_OR_RETURN(side->applied, ReadAppliedOrInitial(side->log_engine()));
+    side->times = TimeOfDay(side->log_engine());
     return Status::Ok();
   };
   return Unreadable(*side, load());
@@ -149,14 +151,16 @@ class Entries {
   std::unique_ptr<rocksdb::Iterator> it_;
 };
 
-std::string EntryText(Index index, const std::optional<std::string_view>& record) {
+std::string EntryText(const Side& side, Index index,
+                      const std::optional<std::string_view>& record) {
   if (!record) return "nothing";
   const StatusOr<wal::EntryView> entry = wal::DecodeEntryView(index, *record);
   if (!entry.ok()) return entry.status().message();
   std::string text =
       "term " + std::to_string(entry->term.value()) + " " + std::string(EntryKindName(entry->kind));
   if (entry->kind == EntryKind::kCommand) {
-    const StatusOr<Json> command = DescribeCommand(entry->payload, {});
+    const StatusOr<Json> command =
+        DescribeCommand(entry->payload, {.times = &side.times, .index = index});
     text += ", " + (command.ok() ? CommandText(*command) : command.status().message());
   }
   return text;
@@ -284,7 +288,8 @@ class Differ {
     const bool in_a = index <= a_.committed();
     const bool in_b = index <= b_.committed();
     Problem(
-        kLog, {.index = index}, "A has " + EntryText(index, a) + "; B has " + EntryText(index, b),
+        kLog, {.index = index},
+        "A has " + EntryText(a_, index, a) + "; B has " + EntryText(b_, index, b),
         in_a && in_b ? "both took it for committed: that must never happen. Stop the cluster "
                        "and keep both directories"
         : in_a || in_b

@@ -153,6 +153,7 @@ Status HistoryCommand::ReadLog(const NodeDirectory& directory, Report* report) {
   RAFTKV_ASSIGN_OR_RETURN(bounds_, ReadLogBounds(directory.engine(), meta));
   if (bounds_.first > bounds_.last) return Status::Ok();
   std::set<std::pair<std::string, uint64_t>> seen;
+  const TimeOfDay times(directory.engine());
   return ForEachRecord(
       directory.engine(), bounds_.first, bounds_.last, [&](const LogRecord& record) {
         if (!record.missing_to.none()) {
@@ -175,7 +176,7 @@ Status HistoryCommand::ReadLog(const NodeDirectory& directory, Report* report) {
                             .term = entry.term,
                             .op = std::string(store::CommandTypeName(command.type)),
                             .request_id = command.request_id,
-                            .time_ms = command.time_ms,
+                            .time_ms = times.OfEntry(record.index, command.time_ms),
                             .session = command.session,
                             .effects = std::move(effects)};
         if (command.session.present()) {

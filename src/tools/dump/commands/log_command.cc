@@ -23,6 +23,7 @@ struct LogOptions {
   bool values = false;  // show the bytes of values, not only their size
   bool raw = false;     // show the bytes of records
   const decode::Decoder* decoder = nullptr;
+  TimeOfDay times;
 };
 
 // Reports records as they come and remembers what the next one is held against.
@@ -44,7 +45,8 @@ class LogDumper {
     const wal::EntryView& entry = *record.entry;
     StatusOr<Json> command = Json();
     if (entry.kind == EntryKind::kCommand) {
-      command = DescribeCommand(entry.payload, {options_.values, options_.decoder});
+      command = DescribeCommand(entry.payload,
+                                {options_.values, options_.decoder, &options_.times, record.index});
     } else if (entry.kind == EntryKind::kConfig) {
       command = DescribeConfig(entry.payload);
     }
@@ -172,6 +174,7 @@ Status LogCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_ASSIGN_OR_RETURN(const LogBounds bounds, ReadLogBounds(directory.engine(), meta));
   const Index from = std::max(bounds.first, Index(options_.from.value_or(0)));
   const Index to = std::min(bounds.last, Index(options_.to.value_or(UINT64_MAX)));
+  options_.times = TimeOfDay(directory.engine());
   LogDumper dumper(options_, report);
   if (from <= to && options_.limit != 0) {
     Progress progress("reading the log", "entries", to - from + 1);

@@ -89,7 +89,7 @@ Json ToJson(const NodeDirectory& directory, const Meta& meta) {
            meta.log.membership.ok() ? MembershipJson(*meta.log.membership) : Json(nullptr)},
           {"log", std::move(log)},
           {"lineage", LineageJson(meta.lineage)},
-          {"applied", AppliedJson(meta.applied)},
+          {"applied", AppliedJson(meta.applied, TimeOfDay(directory.engine()))},
           {"configuration", meta.cluster.ok() && meta.cluster->configuration
                                 ? MembershipJson(*meta.cluster->configuration)
                                 : Json(nullptr)},

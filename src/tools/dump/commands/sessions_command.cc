@@ -12,6 +12,7 @@
 #include "tools/dump/commands/left_out.h"
 #include "tools/dump/facts.h"
 #include "tools/dump/read/state_reader.h"
+#include "tools/dump/read/time_of_day.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -43,14 +44,16 @@ std::string AnswerName(store::AnswerKind kind) {
   return "unknown";
 }
 
-void Show(std::string_view client, const store::SessionRecord& session, Report* report) {
+void Show(std::string_view client, const store::SessionRecord& session, const TimeOfDay& times,
+          Report* report) {
+  const uint64_t last_used_ms = times.OfStamp(session.last_used_ms);
   report->Record(
       [&] {
         std::string text = EscapeText(client) +
                            (session.user.empty() ? "" : " of user " + EscapeText(session.user)) +
                            "  sequence " + std::to_string(session.sequence) + ", last used " +
-                           TimeText(session.last_used_ms) + ", answer " + AnswerName(session.kind) +
-                           " (" + std::to_string(session.answer.size()) + " bytes)";
+                           TimeText(last_used_ms) + ", answer " + AnswerName(session.kind) + " (" +
+                           std::to_string(session.answer.size()) + " bytes)";
         if (!session.status.ok()) text += ", refused: " + session.status.ToString();
         return text;
       },
@@ -58,7 +61,7 @@ void Show(std::string_view client, const store::SessionRecord& session, Report* 
         Json json{{"type", "session"},
                   {"client", ToBase64(client)},
                   {"sequence", session.sequence},
-                  {"last_used_ms", session.last_used_ms},
+                  {"last_used_ms", last_used_ms},
                   {"answer", AnswerName(session.kind)},
                   {"answer_bytes", session.answer.size()},
                   {"status", CodeName(session.status.code())}};
@@ -91,6 +94,7 @@ class SessionsCommand : public DirectoryCommand {
 };
 
 Status SessionsCommand::RunOn(const NodeDirectory& directory, Report* report) {
+  const TimeOfDay times(directory.engine());
   uint64_t shown = 0;
   RAFTKV_RETURN_IF_ERROR(ForEachKvRecord(
       StateOf(directory), store::kSessionKind, [&](std::string_view key, std::string_view bytes) {
@@ -103,7 +107,7 @@ Status SessionsCommand::RunOn(const NodeDirectory& directory, Report* report) {
           status = session.status();
           if (session.ok()) {
             ++shown;
-            Show(id, *session, report);
+            Show(id, *session, times, report);
           }
         }
         if (!status.ok()) report->Problem(status.message());

@@ -195,10 +195,10 @@ std::string SummaryText(const Json& json) {
                                            ", last term " + Words(log["last_term"]));
   line("committed", "at least to " + Words(log["commit_floor"]));
   const Json& applied = json["applied"];
-  line("applied", applied.is_null()
-                      ? "nothing was flushed"
-                      : "index " + applied["index"].dump() + " term " + applied["term"].dump() +
-                            ", durable; its clock " + TimeText(applied["time_ms"].get<uint64_t>()));
+  line("applied", applied.is_null() ? "nothing was flushed"
+                                    : "index " + applied["index"].dump() + " term " +
+                                          applied["term"].dump() + ", durable; last written " +
+                                          TimeText(applied["time_ms"].get<uint64_t>()));
   if (!applied.is_null()) AppendState(json, &out);
   line("alarms", Words(json["alarms"]));
   for (const Json& family : json["column_families"]) {
@@ -394,7 +394,7 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory) {
               {"hard_state", HardStateJson(meta.hard_state)},
               {"membership", NewestConfiguration(configurations)},
               {"log", LogJson(meta, bounds, last_term)},
-              {"applied", AppliedJson(applied)},
+              {"applied", AppliedJson(applied, TimeOfDay(engine))},
               {"live_keys", live_keys},
               {"authentication", AuthJson(auth)},
               {"alarms", AlarmsJson(cluster)},

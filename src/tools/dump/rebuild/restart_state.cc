@@ -40,7 +40,7 @@ StatusOr<Json> CountServed(const RebuiltState& state, uint64_t replayed) {
   RAFTKV_RETURN_IF_ERROR(damage);
   return Json{{"live_keys", keys},
               {"revision", applied.revision},
-              {"leases", AppliedJson(applied)["leases"]},
+              {"leases", applied.leases},
               {"replayed", replayed}};
 }
 
