@@ -50,9 +50,15 @@ void TrafficTable::Add(std::string_view prefix, const Traffic& traffic) {
 void TrafficTable::Merge(const TrafficTable& other) {
   for (const auto& [prefix, traffic] : other.rows_) rows_[prefix].Add(traffic);
   while (rows_.size() > kRowsMax) {
+    // A parent weighs as much as all below it, so that the total of a busy prefix stays whole.
+    std::unordered_map<std::string_view, uint64_t> weights;
+    for (const auto& [prefix, traffic] : rows_) {
+      for (std::string_view above = prefix; !above.empty(); above = ParentPrefix(above))
+        weights[above] += WeightOf(traffic);
+    }
     std::vector<std::pair<uint64_t, std::string>> lightest;
     for (const auto& [prefix, traffic] : rows_) {
-      if (!prefix.empty()) lightest.emplace_back(WeightOf(traffic), prefix);
+      if (!prefix.empty()) lightest.emplace_back(weights[prefix], prefix);
     }
     std::ranges::sort(lightest);
     lightest.resize(rows_.size() - kRowsMax * 3 / 4);

@@ -27,15 +27,15 @@ std::string UsageLine(const Usage& usage, const Usage& all, size_t level,
                      std::string(2 * level, ' '), label);
 }
 
-// Parts below one percent of both are left to the picture and to JSON.
+// Only prefixes with a percent of the space or of the writes are divided, to keep the table short.
 void AppendUsage(const PrefixUsage& node, const Usage& all, size_t level, std::string* text) {
   *text +=
       UsageLine(node.usage, all, level, node.prefix.empty() ? "all keys" : KeyLabel(node.prefix));
+  const bool matters = 100 * node.usage.bytes() >= all.bytes() ||
+                       (node.usage.writes > 0 && 100 * node.usage.writes >= all.writes);
+  if (!matters) return;
   Usage shown;
   for (const PrefixUsage& part : node.parts) {
-    const bool matters = 100 * part.usage.bytes() >= all.bytes() ||
-                         (part.usage.writes > 0 && 100 * part.usage.writes >= all.writes);
-    if (!matters) continue;
     AppendUsage(part, all, level + 1, text);
     shown.Add(part.usage);
   }

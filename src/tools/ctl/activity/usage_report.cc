@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "tools/ctl/activity/questions.h"
 #include "tools/ctl/activity/report_formats.h"
@@ -26,43 +27,117 @@ PrefixUsage ToPrefixUsage(const raftkvpb::PrefixSpace& space) {
   return node;
 }
 
-// Adds up the minutes and the members, for the prefixes below the request's.
-std::vector<PrefixTraffic> SumTraffic(const raftkvpb::RecentResponse& recent,
-                                      const raftkvpb::SpaceRequest& request) {
-  std::map<std::string, PrefixTraffic> sums;
-  for (const PrefixTraffic& row : recent.traffic()) {
-    if (!row.prefix().starts_with(request.prefix())) continue;
-    size_t end = request.prefix().size();
-    for (uint32_t depth = 0; depth < request.depth() && end < row.prefix().size(); ++depth)
-      end = std::min(row.prefix().find('/', end + 1), row.prefix().size() - 1) + 1;
-    PrefixTraffic& sum = sums[row.prefix().substr(0, end)];
-    sum.set_time_ms(sum.time_ms() == 0 ? row.time_ms() : std::min(sum.time_ms(), row.time_ms()));
-    sum.set_reads(sum.reads() + row.reads());
-    sum.set_read_bytes(sum.read_bytes() + row.read_bytes());
-    sum.set_writes(sum.writes() + row.writes());
-    sum.set_written_bytes(sum.written_bytes() + row.written_bytes());
-  }
-  std::vector<PrefixTraffic> rows;
-  for (const auto& [prefix, sum] : sums) rows.emplace_back(sum).set_prefix(prefix);
-  // A few huge lists can be more of a load than many small gets.
-  std::ranges::stable_sort(rows, std::greater(), [](const PrefixTraffic& row) {
-    return 4096 * (row.reads() + row.writes()) + row.read_bytes() + row.written_bytes();
-  });
-  return rows;
+// A few huge lists can be more of a load than many small gets.
+uint64_t LoadOfTraffic(const PrefixTraffic& row) {
+  return 4096 * (row.reads() + row.writes()) + row.read_bytes() + row.written_bytes();
 }
 
-std::string TrafficText(const std::vector<PrefixTraffic>& traffic, size_t top) {
-  if (traffic.empty()) return "No traffic was counted for this prefix.\n";
-  std::vector<std::vector<std::string>> rows = {{"READS", "READ", "WRITES", "WRITTEN", "PREFIX"}};
-  for (size_t i = 0; i < std::min(top, traffic.size()); ++i) {
-    const PrefixTraffic& row = traffic[i];
-    rows.push_back({std::to_string(row.reads()), HumanBytes(row.read_bytes()),
-                    std::to_string(row.writes()), HumanBytes(row.written_bytes()),
-                    row.prefix().empty() ? "(other keys)" : KeyLabel(row.prefix())});
+void AddTraffic(const PrefixTraffic& row, PrefixTraffic* sum) {
+  sum->set_time_ms(sum->time_ms() == 0 ? row.time_ms() : std::min(sum->time_ms(), row.time_ms()));
+  sum->set_reads(sum->reads() + row.reads());
+  sum->set_read_bytes(sum->read_bytes() + row.read_bytes());
+  sum->set_writes(sum->writes() + row.writes());
+  sum->set_written_bytes(sum->written_bytes() + row.written_bytes());
+}
+
+// Adds up the minutes and the members, for the request's prefix and those below it.
+class TrafficTree {
+ public:
+  struct Node {
+    PrefixTraffic total;
+    PrefixTraffic own;  // what belongs to none of the parts
+    std::vector<const Node*> parts;
+  };
+
+  TrafficTree(const raftkvpb::RecentResponse& recent, const raftkvpb::SpaceRequest& request) {
+    for (const PrefixTraffic& row : recent.traffic()) {
+      if (!row.prefix().starts_with(request.prefix())) continue;
+      size_t end = request.prefix().size();
+      Node* node = Add(row, end, nullptr);
+      for (uint32_t depth = 0; depth < request.depth() && end < row.prefix().size(); ++depth) {
+        end = std::min(row.prefix().find('/', end + 1), row.prefix().size() - 1) + 1;
+        node = Add(row, end, node);
+      }
+      AddTraffic(row, &node->own);
+    }
+    for (auto& [prefix, node] : nodes_) {
+      std::ranges::sort(node.parts,
+                        [](const Node* a, const Node* b) { return IsBusier(a->total, b->total); });
+    }
   }
-  const int64_t since_ms = std::ranges::min(traffic, {}, &PrefixTraffic::time_ms).time_ms();
-  return fmt::format("Traffic since {}, {} of {} prefixes\n{}", FormatMoment(since_ms),
-                     rows.size() - 1, traffic.size(), EscapedTable(rows));
+
+  // Lists one of the two sums of each prefix that has it, the busiest first.
+  nlohmann::ordered_json Json(PrefixTraffic Node::* sum) const {
+    std::vector<PrefixTraffic> sums;
+    for (const auto& [prefix, node] : nodes_) {
+      if (LoadOfTraffic(node.*sum) > 0) sums.push_back(node.*sum);
+    }
+    std::ranges::sort(sums, IsBusier);
+    auto json = nlohmann::ordered_json::array();
+    for (const PrefixTraffic& each : sums) json.push_back(MessageJson(each));
+    return json;
+  }
+
+  std::string Text(size_t top) const {
+    if (nodes_.empty()) return "No traffic was counted for this prefix.\n";
+    Rows rows = {{"READS", "READ", "WRITES", "WRITTEN", "PREFIX"}};
+    AppendRows(root(), top, "", &rows);
+    return fmt::format("Traffic since {}\n{}", FormatMoment(root().total.time_ms()),
+                       EscapedTable(std::move(rows)));
+  }
+
+ private:
+  using Rows = std::vector<std::vector<std::string>>;
+
+  static bool IsBusier(const PrefixTraffic& a, const PrefixTraffic& b) {
+    if (LoadOfTraffic(a) == LoadOfTraffic(b)) return a.prefix() < b.prefix();
+    return LoadOfTraffic(a) > LoadOfTraffic(b);
+  }
+
+  const Node& root() const { return nodes_.begin()->second; }
+
+  Node* Add(const PrefixTraffic& row, size_t prefix_bytes, Node* parent) {
+    const auto [it, is_new] = nodes_.try_emplace(row.prefix().substr(0, prefix_bytes));
+    Node* const node = &it->second;
+    if (is_new) {
+      node->total.set_prefix(it->first);
+      node->own.set_prefix(it->first);
+      if (parent != nullptr) parent->parts.push_back(node);
+    }
+    AddTraffic(row, &node->total);
+    return node;
+  }
+
+  // As in the table of space, only prefixes with a percent of the whole are divided.
+  void AppendRows(const Node& node, size_t top, const std::string& indent, Rows* rows) const {
+    const auto append = [&](const PrefixTraffic& sum, const std::string& label) {
+      rows->push_back({std::to_string(sum.reads()), HumanBytes(sum.read_bytes()),
+                       std::to_string(sum.writes()), HumanBytes(sum.written_bytes()),
+                       indent + label});
+    };
+    append(node.total, node.total.prefix().empty() ? "all keys" : KeyLabel(node.total.prefix()));
+    if (node.parts.empty() || 100 * LoadOfTraffic(node.total) < LoadOfTraffic(root().total)) return;
+    PrefixTraffic rest = node.own;
+    for (size_t i = 0; i < node.parts.size(); ++i) {
+      if (i < top) {
+        AppendRows(*node.parts[i], top, indent + "  ", rows);
+      } else {
+        AddTraffic(node.parts[i]->total, &rest);
+      }
+    }
+    if (LoadOfTraffic(rest) > 0) append(rest, "  (the rest)");
+  }
+
+  std::map<std::string, Node> nodes_;
+};
+
+void NoteCrowdedTraffic(const raftkvpb::RecentResponse& recent, const Output& output) {
+  constexpr size_t kExactPrefixesMax = 128;  // a member always has room for so many
+  std::set<std::string_view> prefixes;
+  for (const PrefixTraffic& row : recent.traffic()) prefixes.insert(row.prefix());
+  if (prefixes.size() <= kExactPrefixesMax) return;
+  *output.err << "note: with so many prefixes, a part of one's traffic may count only towards its "
+                 "parents\n";
 }
 
 // Wider ranges, deeper prefixes and those for which there was no room are counted further up.
@@ -75,7 +150,7 @@ void NoteTrafficOfParent(const raftkvpb::RecentResponse& recent, const std::stri
   }
   if (!parent) return;
   *output.err << "note: more of this prefix's traffic may be counted under "
-              << (parent->empty() ? "(other keys)" : KeyLabel(*parent)) << "\n";
+              << (parent->empty() ? "all keys" : KeyLabel(*parent)) << "\n";
 }
 
 }  // namespace
@@ -89,21 +164,21 @@ int RunUsage(const Subcommands::Context& context, const raftkvpb::SpaceRequest& 
     return AskSpace(context.client, request, /*is_patient=*/true);
   }();
   if (!space.ok()) return Fail(context.output, "usage", space.status().message());
-  const std::vector<PrefixTraffic> traffic = SumTraffic(*recent, request);
+  const TrafficTree traffic(*recent, request);
   if (context.json) {
-    raftkvpb::RecentResponse sums;
-    sums.mutable_traffic()->Add(traffic.begin(), traffic.end());
-    *sums.mutable_missing() = recent->missing();
     nlohmann::ordered_json json = MessageJson(*space);
-    const nlohmann::ordered_json rest = MessageJson(sums);
-    for (const char* list : {"traffic", "missing"}) json[list] = rest[list];
+    json["traffic"] = traffic.Json(&TrafficTree::Node::own);
+    json["traffic_totals"] = traffic.Json(&TrafficTree::Node::total);
+    json["missing"] = nlohmann::ordered_json::array();
+    for (const auto& missing : recent->missing()) json["missing"].push_back(MessageJson(missing));
     *context.output.out << json.dump() << "\n";
   } else {
     *context.output.out << fmt::format(
         "Space of revisions {} to {}\n{}\n\n{}", std::max<int64_t>(space->compact_revision(), 1),
         space->header().revision(), UsageTable(ToPrefixUsage(space->all())),
-        TrafficText(traffic, request.top()));
+        traffic.Text(request.top()));
   }
+  NoteCrowdedTraffic(*recent, context.output);
   NoteTrafficOfParent(*recent, request.prefix(), context.output);
   return ReportMissing(*recent, "usage", context.output);
 }
