@@ -6,9 +6,10 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
+#include <span>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "common/formats/terminal.h"
 #include "common/usage/prefix_end.h"
@@ -41,6 +42,63 @@ int64_t LeaseTimeMs(int64_t seconds) {
   return std::clamp<int64_t>(seconds, 0, int64_t{1} << 40) * 1000;
 }
 
+// Keeps a bounded number of locks. A crowd with similar names, such as the heartbeats of Kubernetes'
+// nodes, must not push out the few others, so names that begin differently share the room evenly.
+class LockSample {
+ public:
+  using Locks = std::map<std::string, raftkvpb::HeldLock, std::less<>>;
+
+  // The result is valid until the next call.
+  raftkvpb::HeldLock* Add(std::string_view name) {
+    if (locks_.size() >= 2 * kListedLocksMax) Trim();
+    return &locks_[std::string(name)];
+  }
+
+  void Trim() {
+    if (locks_.size() <= kListedLocksMax) return;
+    has_dropped_ = true;
+    std::vector<Locks::iterator> all;
+    for (auto it = locks_.begin(); it != locks_.end(); ++it) all.push_back(it);
+    Keep(all, kListedLocksMax);
+  }
+
+  Locks& locks() { return locks_; }
+  bool has_dropped() const { return has_dropped_; }
+
+ private:
+  using Group = std::span<const Locks::iterator>;
+
+  void Keep(Group group, size_t room) {
+    if (group.size() <= room) return;
+    if (room == 0) {
+      for (const Locks::iterator& it : group) locks_.erase(it);
+      return;
+    }
+    const std::string_view first = group.front()->first;
+    const auto common =
+        static_cast<size_t>(std::ranges::mismatch(first, group.back()->first).in1 - first.begin());
+    const auto branch = [&](size_t i) {
+      return std::string_view(group[i]->first).substr(common, 1);
+    };
+    std::vector<Group> parts;
+    for (size_t begin = 0, end = 0; begin < group.size(); begin = end) {
+      while (end < group.size() && branch(end) == branch(begin)) ++end;
+      parts.push_back(group.subspan(begin, end - begin));
+    }
+    // The small ones come first, and leave what they don't need to the others.
+    std::ranges::stable_sort(parts, {}, [](Group part) { return part.size(); });
+    for (size_t left = parts.size(); const Group part : parts) {
+      const size_t share = std::min(part.size(), (room + left - 1) / left);
+      Keep(part, share);
+      room -= share;
+      --left;
+    }
+  }
+
+  Locks locks_;
+  bool has_dropped_ = false;
+};
+
 class LockFinder {
  public:
   LockFinder(const store::KvStore& store, store::MvccView* view, const store::ReadBounds& bounds,
@@ -56,6 +114,7 @@ class LockFinder {
                                          return added.ok();
                                        }));
     RAFTKV_RETURN_IF_ERROR(added);
+    ListSamples();
     RAFTKV_ASSIGN_OR_RETURN(times_, store_.ReadTimes());
     for (raftkvpb::HeldLock& lock : *response_->mutable_locks())
       RAFTKV_RETURN_IF_ERROR(Complete(&lock));
@@ -63,13 +122,24 @@ class LockFinder {
   }
 
  private:
-  // Returns null if there are too many.
-  raftkvpb::HeldLock* NewLock(const std::string& kind, std::string_view name) {
-    if (name.size() > kLockKeyBytesMax || ++counts_[kind] > kListedLocksMax) {
+  void ListSamples() {
+    std::multimap<std::string, raftkvpb::HeldLock*> by_key;
+    for (LockSample* const sample : {&keys_, &kubernetes_, &queues_, &contended_queues_}) {
+      sample->Trim();
+      if (sample->has_dropped()) response_->set_more(true);
+      for (auto& [name, lock] : sample->locks())
+        by_key.emplace(lock.kind() == "queue" ? name + "/" : name, &lock);
+    }
+    for (const auto& [key, lock] : by_key) response_->add_locks()->Swap(lock);
+  }
+
+  // Returns null if the name is too long.
+  raftkvpb::HeldLock* NewLock(LockSample* sample, const std::string& kind, std::string_view name) {
+    if (name.size() > kLockKeyBytesMax) {
       response_->set_more(true);
       return nullptr;
     }
-    raftkvpb::HeldLock* const lock = response_->add_locks();
+    raftkvpb::HeldLock* const lock = sample->Add(name);
     lock->set_kind(kind);
     lock->set_name(std::string(name));
     return lock;
@@ -90,17 +160,22 @@ class LockFinder {
             "told; "
             "end it at the last slash");
       }
-      if (!queues_.contains(*name) && NewLock("queue", *name) != nullptr) queues_.emplace(*name);
-    } else if (raftkvpb::HeldLock* const lock = NewLock("key", version.key)) {
+      AddClaimInQueue(std::string(*name));
+    } else if (raftkvpb::HeldLock* const lock = NewLock(&keys_, "key", version.key)) {
       *lock->mutable_holder() = ClaimOf(version, version.value);
     }
     return Status::Ok();
   }
 
+  void AddClaimInQueue(const std::string& name) {
+    if (contended_queues_.locks().contains(name)) return;
+    NewLock(queues_.locks().erase(name) > 0 ? &contended_queues_ : &queues_, "queue", name);
+  }
+
   void AddIfKubernetesLease(const store::KeyVersion& version) {
     const std::optional<decode::KubernetesLease> lease = decode::ReadKubernetesLease(version.value);
     if (!lease || lease->holder.empty()) return;
-    raftkvpb::HeldLock* const lock = NewLock("kubernetes", version.key);
+    raftkvpb::HeldLock* const lock = NewLock(&kubernetes_, "kubernetes", version.key);
     if (lock == nullptr) return;
     *lock->mutable_holder() = ClaimOf(version, lease->holder);
     lock->mutable_holder()->set_lease_seconds(lease->duration_s);
@@ -182,8 +257,10 @@ class LockFinder {
   const store::ReadBounds bounds_;
   raftkvpb::LocksResponse* const response_;
   std::unique_ptr<store::RevisionTimes> times_;
-  std::map<std::string, size_t> counts_;  // by kind
-  std::set<std::string, std::less<>> queues_;
+  LockSample keys_;
+  LockSample kubernetes_;
+  LockSample queues_;
+  LockSample contended_queues_;  // have room of their own, because somebody waits for them
 };
 
 }  // namespace
