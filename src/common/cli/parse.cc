@@ -1,8 +1,10 @@
 #include "common/cli/parse.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <iostream>
 #include <string>
+#include <string_view>
 
 #include <CLI/CLI.hpp>
 
@@ -114,6 +116,23 @@ std::string EscapeBrackets(const std::string& value) {
   return doubled;
 }
 
+// Who comes from etcdctl expects its variables to count, and would reach another cluster unawares.
+// Values are not shown, because they may be passwords.
+void NoteIgnoredVariables(const CLI::App* command) {
+  constexpr std::string_view kOwnPrefix = "RAFTKVCTL_";
+  for (const CLI::Option* option : command->get_options()) {
+    const std::string own = option->get_envname();
+    if (!own.starts_with(kOwnPrefix) || std::ranges::count(command->parse_order(), option) > 0)
+      continue;
+    const std::string etcds = "ETCDCTL_" + own.substr(kOwnPrefix.size());
+    const char* const value = std::getenv(etcds.c_str());
+    if (value == nullptr || *value == '\0' || option->results() == Words{value}) continue;
+    std::cerr << FullName(command) << ": note: " << etcds << " is ignored; only " << own << " and "
+              << option->get_name() << " count\n";
+  }
+  if (const CLI::App* const next = ChosenIn(command)) NoteIgnoredVariables(next);
+}
+
 }  // namespace
 
 Words ForCli11(Words words) {
@@ -134,6 +153,7 @@ std::optional<int> Parse(CLI::App* app, int argc, const char* const* argv,
   if (app->get_name().empty() && argc > 0) app->name(argv[0]);
   try {
     app->parse(ForCli11(words));
+    NoteIgnoredVariables(app);
     return std::nullopt;
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) return app->exit(error);

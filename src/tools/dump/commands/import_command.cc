@@ -28,6 +28,7 @@ class ImportCommand : public Command {
     CLI::App* const options = this->app();
     options->add_option("file", file_, "What export wrote")->required();
     options->add_option("--endpoints", endpoints_, "Nodes to ask, host:port, separated by commas")
+        ->envname("RAFTKVCTL_ENDPOINTS")
         ->capture_default_str();
     ctl::AddTlsOptions(options, &tls_);
     ctl::AddLoginOptions(options, &login_);
