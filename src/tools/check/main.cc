@@ -10,6 +10,7 @@
 #include "check/history_file.h"
 #include "check/picture.h"
 #include "common/cli/parse.h"
+#include "common/files/keep_inputs.h"
 #include "common/formats/quantities.h"
 #include "common/formats/terminal.h"
 #include "common/standard_streams.h"
@@ -90,9 +91,11 @@ int Main(int argc, char** argv) {
   if (history->empty()) return CouldNotRun(path + " holds no operations: nothing was checked");
   const check::CheckReport report = check::Check(*history, options);
   for (const check::Violation& violation : report.violations) PrintViolation(*history, violation);
-  if (!html.empty() && report.verdict == check::Verdict::kIllegal &&
-      !WriteFile(html, check::Picture(*history, report, path))) {
-    return CouldNotRun("can't write " + html);
+  if (!html.empty() && report.verdict == check::Verdict::kIllegal) {
+    const Status keeps = CheckKeepsInputs("--html", html, {path == "-" ? "/dev/stdin" : path});
+    if (!keeps.ok()) return CouldNotRun(keeps.message());
+    if (!WriteFile(html, check::Picture(*history, report, path)))
+      return CouldNotRun("can't write " + html);
   }
   if (report.unknown_groups > 0) {
     std::printf("%zu group(s) of keys not decided: %s; raise --time-s or --memory-mb\n",

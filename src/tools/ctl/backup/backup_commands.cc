@@ -10,6 +10,7 @@
 
 #include "backup/histories.h"
 #include "backup/verify.h"
+#include "common/files/keep_inputs.h"
 #include "common/formats/moment.h"
 #include "common/random_id.h"
 #include "datadir/open.h"
@@ -177,6 +178,16 @@ StatusOr<std::string> RestoreToDirectory(const Output& output, BackupSourceFlags
   return text + HowToStart(flags, data_dir);
 }
 
+// The backup's files are in the folders of its series, so a file beside those may be replaced.
+Status CheckKeepsBackup(const BackupSourceFlags& source, const std::string& path) {
+  std::vector<std::string> inputs = source.NamedFiles();
+  std::error_code error;
+  const std::filesystem::path folder = std::filesystem::canonical(path, error).parent_path();
+  if (!std::filesystem::equivalent(folder, source.place.place, error))
+    inputs.push_back(source.place.place);
+  return CheckKeepsInputs("--out", path, inputs);
+}
+
 StatusOr<std::string> RestoreToFile(const Output& output, const BackupSourceFlags& source,
                                     const backup::Target& target, const std::string& path) {
   backup::Moment moment;
@@ -185,6 +196,7 @@ StatusOr<std::string> RestoreToFile(const Output& output, const BackupSourceFlag
     RAFTKV_ASSIGN_OR_RETURN(moment,
                             WithRebuiltState(output, source, target, WriteBackupToStandardOutput));
   } else {
+    RAFTKV_RETURN_IF_ERROR(CheckKeepsBackup(source, path));
     RAFTKV_RETURN_IF_ERROR(WriteOutputFile(path, [&](NewFile* file) -> Status {
       const auto write = [file](store::SnapshotSource* snapshot) {
         return store::WriteSnapshotFile(snapshot, std::bind_front(&NewFile::Write, file));

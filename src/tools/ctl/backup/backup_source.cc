@@ -10,8 +10,16 @@
 #include "backup/place/open_place.h"
 #include "backup/place/place_flags.h"
 #include "common/formats/moment.h"
+#include "common/url.h"
 
 namespace raftkv::tools::ctl {
+
+std::vector<std::string> BackupSourceFlags::NamedFiles() const {
+  std::vector<std::string> files = SplitCommas(place.old_key_files);
+  files.insert(files.end(), {place.key_file, place.s3_credentials_file, place.s3_ca_file,
+                             place.s3_web_identity_token_file});
+  return files;
+}
 
 void AddBackupSourceFlags(CLI::App* command, BackupSourceFlags* flags) {
   backup::AddPlaceFlags(command, &flags->place, /*has_short_names=*/true);

@@ -26,6 +26,8 @@ struct BackupSourceFlags {
   std::string scratch_dir;
 
   bool has_choice() const { return !series.empty() || !history.empty(); }
+  // Returns the files with keys and credentials that these flags name. Some may be empty.
+  std::vector<std::string> NamedFiles() const;
 };
 
 // Adds all flags but the one that names the place.

@@ -1,6 +1,9 @@
 // raftkv-dump export: the keys and values, for import or for other programs.
+#include <filesystem>
+#include <fstream>
 #include <vector>
 
+#include "common/files/keep_inputs.h"
 #include "common/formats/base64.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
@@ -64,6 +67,15 @@ std::string EtcdctlEnd(const ExportEnd& end) {
   return "],\"count\":" + std::to_string(end.keys) + "}\n";
 }
 
+bool BeginsLikeAnExport(const std::string& path) {
+  std::error_code error;
+  if (!std::filesystem::is_regular_file(path, error)) return false;  // a pipe would block
+  std::string begin(32, '\0');
+  std::ifstream(path).read(begin.data(), std::ssize(begin));
+  return begin.starts_with(R"({"raftkv_export":)") ||
+         begin.starts_with(R"({"header":{"revision":)");
+}
+
 class ExportCommand : public DirectoryCommand {
  public:
   explicit ExportCommand(CLI::App* app)
@@ -101,6 +113,12 @@ class ExportCommand : public DirectoryCommand {
 };
 
 Status ExportCommand::PrepareOptions() {
+  // An earlier export may be replaced even within the input's directory.
+  if (!BeginsLikeAnExport(out_)) {
+    std::vector<std::string> inputs = input().backup_choice().source.NamedFiles();
+    inputs.insert(inputs.end(), {input().given(), flags_.options().snapshot_file});
+    RAFTKV_RETURN_IF_ERROR(CheckKeepsInputs("--out", out_, inputs));
+  }
   if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&prefix_));
   RAFTKV_RETURN_IF_ERROR(flags_.Prepare());
   AimBackupAt(flags_.BackupTarget());

@@ -1,4 +1,5 @@
 // raftkv-dump usage: which prefixes take the space and the writes.
+#include <filesystem>
 #include <fstream>
 #include <memory>
 #include <string>
@@ -6,6 +7,7 @@
 
 #include <fmt/core.h>
 
+#include "common/files/keep_inputs.h"
 #include "common/formats/base64.h"
 #include "common/usage/prefix_tree.h"
 #include "tools/dump/commands/commands.h"
@@ -60,6 +62,12 @@ class UsageCommand : public DirectoryCommand {
  private:
   Status PrepareOptions() override {
     if (options_.separator.empty()) return InvalidArgument("--separator must not be empty");
+    // No directory that is read has pictures of its own, but the name may be a link.
+    std::error_code error;
+    if (!std::filesystem::is_directory(input().given(), error) ||
+        std::filesystem::canonical(picture_, error).extension() != ".svg") {
+      RAFTKV_RETURN_IF_ERROR(CheckKeepsInputs("--picture", picture_, {input().given()}));
+    }
     if (picture_.empty() || picture_.ends_with(".svg")) return Status::Ok();
     return InvalidArgument("--picture writes SVG; choose a name that ends with .svg");
   }
