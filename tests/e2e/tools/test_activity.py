@@ -222,7 +222,8 @@ def test_a_bundle_has_everything_but_values_and_secrets(make_cluster, tmp_path):
     claim(leader.client, b"jobs/nightly", b"confidential")
     dead.kill()
     file = tmp_path / "bundle.json"
-    assert f"lacks member {dead.name}" in raftkvctl([leader], "doctor", "--bundle", file, AS_ROOT, code=1)
+    said = raftkvctl([leader], "doctor", "--bundle", file, "--key-names", AS_ROOT, code=1)
+    assert f"lacks member {dead.name}" in said
     text = file.read_text()
     assert {name for name, part in json.loads(text).items() if part} == {
         "time", "left_out", "findings", "overview", "events", "slow", "clients", "traffic", "trends", "log", "space",

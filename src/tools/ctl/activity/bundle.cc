@@ -4,6 +4,7 @@
 #include <sstream>
 
 #include "common/formats/moment.h"
+#include "tools/ctl/activity/key_hiding.h"
 #include "tools/ctl/activity/questions.h"
 #include "tools/ctl/activity/report_formats.h"
 #include "tools/ctl/call.h"
@@ -59,8 +60,8 @@ nlohmann::ordered_json CollectBundle(Client* client, const raftkvpb::OverviewRes
 
 }  // namespace
 
-int RunDoctorWithBundle(Client* client, const Output& output, bool as_json,
-                        const std::string& path) {
+int RunDoctorWithBundle(Client* client, const Output& output, bool as_json, const std::string& path,
+                        bool names_keys) {
   if (path.empty()) return UsageError(output, "--bundle needs the name of a file");
   raftkvpb::OverviewResponse overview;
   const CallResult fetched = FetchOverview(client, &overview);
@@ -70,13 +71,16 @@ int RunDoctorWithBundle(Client* client, const Output& output, bool as_json,
                 "no bundle was written; 'raftkv-dump events DATA-DIR' needs no running cluster");
   }
   const Status written = WriteOutputFile(path, [&](NewFile* file) {
-    const nlohmann::ordered_json bundle = CollectBundle(client, overview);
+    nlohmann::ordered_json bundle = CollectBundle(client, overview);
+    if (!names_keys) HideKeyNames(&bundle);
     for (const auto& lack : bundle["left_out"])
       *output.err << "the bundle lacks " << lack.get<std::string>() << "\n";
     return file->Write(bundle.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
   });
   if (!written.ok()) return Fail(output, "doctor", "--bundle: " + written.message());
-  *output.err << "wrote " << path << ". It names keys, users and addresses, but has no values.\n";
+  *output.err << "wrote " << path << ". It names "
+              << (names_keys ? "keys" : "the first folders of keys")
+              << ", users and addresses, but has no values.\n";
   return code;
 }
 

@@ -8,7 +8,7 @@
 namespace raftkv::tools::ctl {
 
 // Works like RunDoctor, and also fails if the file can't be written.
-int RunDoctorWithBundle(Client* client, const Output& output, bool as_json,
-                        const std::string& path);
+int RunDoctorWithBundle(Client* client, const Output& output, bool as_json, const std::string& path,
+                        bool names_keys);
 
 }  // namespace raftkv::tools::ctl

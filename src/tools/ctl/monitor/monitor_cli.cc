@@ -38,13 +38,17 @@ MonitorCli::MonitorCli(CLI::App* app)
                    "Also write events, slow requests, clients, usage, locks and logs to this JSON "
                    "file, without values or secrets")
       ->excludes("--disk");
+  doctor_
+      ->add_flag("--key-names", names_keys_,
+                 "Put the names of keys into the bundle, instead of hashes")
+      ->needs("--bundle");
 }
 
 std::optional<int> MonitorCli::Run(Client* client, const Output& output, bool as_json) const {
   if (pulls_the_plug_) return RunPullThePlug(disk_, output);
   if (confirmed_ > 0) return RunCheckAfterPowerCut(disk_, confirmed_, output, as_json);
   if (!disk_.empty()) return RunDiskDoctor(disk_, output, as_json);
-  if (bundle_) return RunDoctorWithBundle(client, output, as_json, *bundle_);
+  if (bundle_) return RunDoctorWithBundle(client, output, as_json, *bundle_, names_keys_);
   if (*doctor_) return RunDoctor(client, output, as_json);
   if (!*top_) return std::nullopt;
   if (as_json)

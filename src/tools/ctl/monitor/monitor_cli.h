@@ -23,6 +23,7 @@ class MonitorCli {
   std::string interval_ = "1s";
   int count_ = 0;
   std::optional<std::string> bundle_;
+  bool names_keys_ = false;
   std::string disk_;
   bool pulls_the_plug_ = false;
   uint64_t confirmed_ = 0;
