@@ -7,13 +7,12 @@
 #include "backup/histories.h"
 #include "backup/place/s3_location.h"
 #include "backup/survey.h"
-#include "common/errors/wire_texts.h"
 #include "monitor.grpc.pb.h"
 #include "tools/client/key_pager.h"
-#include "tools/client/range_reader.h"
 #include "tools/ctl/backup/own_series.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/undo/moments.h"
+#include "tools/ctl/undo/selected_keys.h"
 #include "tools/support/progress.h"
 
 namespace raftkv::tools::ctl::undo {
@@ -45,22 +44,9 @@ StatusOr<OldState> FetchFromHistory(Client* client, const Output& output,
   }
   RAFTKV_ASSIGN_OR_RETURN(old.keys, StepFile::Make(flags.scratch_dir));
   Progress progress("reading the history", "keys");
-  for (etcdserverpb::RangeRequest& range : selection.Ranges()) {
-    range.set_revision(old.revision);
-    Status stored;
-    const CallResult read =
-        ReadInParts(client, range, [&](const etcdserverpb::RangeResponse& part, bool, bool) {
-          stored = AppendKeys(part, selection, old.keys.get());
-          progress.Add(part.kvs_size());
-          return stored.ok();
-        }).call;
-    RAFTKV_RETURN_IF_ERROR(stored);
-    if (ReasonOfText(read.error) == Reason::kCompacted) {
-      return Status(Code::kOutOfRange,
-                    "revision " + std::to_string(old.revision) + " is compacted");
-    }
-    if (read.verdict != Verdict::kDone) return Status(Code::kUnavailable, read.error);
-  }
+  SelectedRead read{.revision = old.revision, .progress = &progress};
+  read.on_key = [&old](const mvccpb::KeyValue& kv) { return old.keys->Append({.kv = kv}); };
+  RAFTKV_RETURN_IF_ERROR(ReadSelected(client, selection, std::move(read)).status());
   RAFTKV_RETURN_IF_ERROR(old.keys->Rewind());
   return old;
 }

@@ -5,8 +5,8 @@
 #include <optional>
 #include <utility>
 
-#include "tools/client/range_reader.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/undo/selected_keys.h"
 #include "tools/support/progress.h"
 
 namespace raftkv::tools::ctl::undo {
@@ -22,32 +22,16 @@ class Planner {
   Status Run(const KeySelection& selection) {
     RAFTKV_RETURN_IF_ERROR(old_keys_->Rewind());
     RAFTKV_ASSIGN_OR_RETURN(old_, old_keys_->Next());
-    for (const auto& range : selection.Ranges()) RAFTKV_RETURN_IF_ERROR(Walk(selection, range));
+    Progress progress("comparing with the present", "keys");
+    SelectedRead read{
+        .revision = plan_->revision, .keys_only = choices_.deleted_only, .progress = &progress};
+    read.on_key = [this](const mvccpb::KeyValue& kv) { return TakePresent(kv); };
+    RAFTKV_ASSIGN_OR_RETURN(plan_->revision, ReadSelected(client_, selection, std::move(read)));
     while (old_) RAFTKV_RETURN_IF_ERROR(TakeOld(nullptr));
     return Status::Ok();
   }
 
  private:
-  Status Walk(const KeySelection& selection, etcdserverpb::RangeRequest range) {
-    range.set_revision(plan_->revision);
-    range.set_keys_only(choices_.deleted_only);
-    Status status;
-    Progress progress("comparing with the present", "keys");
-    const auto on_part = [&](const etcdserverpb::RangeResponse& part, bool, bool) {
-      if (plan_->revision == 0) plan_->revision = part.header().revision();
-      for (const mvccpb::KeyValue& kv : part.kvs()) {
-        if (status.ok() && selection.Contains(kv.key())) status = TakePresent(kv);
-      }
-      progress.Add(part.kvs_size());
-      return status.ok();
-    };
-    const CallResult read = ReadInParts(client_, range, on_part).call;
-    RAFTKV_RETURN_IF_ERROR(status);
-    if (read.code == grpc::StatusCode::OUT_OF_RANGE) return {Code::kOutOfRange, read.error};
-    if (read.verdict != Verdict::kDone) return {Code::kUnavailable, read.error};
-    return Status::Ok();
-  }
-
   // A key that is newer than the undo gets a guard that fails.
   int64_t GuardOf(const mvccpb::KeyValue& now) const {
     return std::min(now.mod_revision(), began_at_);
