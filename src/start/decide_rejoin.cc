@@ -218,6 +218,11 @@ class Rejoin {
       if (!may_be_healed) return text;
       return text + ". If it was healed before and has lost its data again, start it with --heal";
     }
+    if (peers_.empty()) {
+      return "this member's data is damaged or gone: " + text +
+             ". No other member is known, so only a backup or raftkv-dump salvage can bring the "
+             "data back. If there are others, name them in --initial-cluster and start with --heal";
+    }
     if (!flags_.heals) {
       text = "this member's data is damaged or gone: " + text +
              ". To get the data from the other members, start it with --heal, or run raftkvctl "

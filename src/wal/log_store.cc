@@ -7,6 +7,7 @@
 #include <rocksdb/convenience.h>
 #include <rocksdb/db.h>
 
+#include "common/errors/remedies.h"
 #include "common/membership_codec.h"
 #include "common/mutation.h"
 #include "common/stop.h"
@@ -17,13 +18,15 @@
 namespace raftkv::wal {
 namespace {
 
-const char kAdvice[] =
-    ". This node does not start, because it may have lost writes it acknowledged: restore the "
-    "directory from a backup, or remove it and let the node join anew";
+std::string RefusalOfLog() {
+  return std::string(
+             ". This node does not start, because it may have lost writes it acknowledged: ") +
+         kDamageRemedy;
+}
 
 std::string Name(Index index) { return "log entry " + std::to_string(index.value()); }
 
-Status Refusal(const std::string& what) { return Status(Code::kCorruption, what + kAdvice); }
+Status Refusal(const std::string& what) { return Status(Code::kCorruption, what + RefusalOfLog()); }
 
 // A record of raft_meta that Bootstrap wrote, so that it is always there.
 StatusOr<std::string> ReadMeta(store::Engine* engine, std::string_view key) {

@@ -8,6 +8,7 @@
 
 #include <rocksdb/listener.h>
 #include <rocksdb/perf_level.h>
+#include "common/errors/remedies.h"
 #include "common/log.h"
 #include "common/mutation.h"
 #include "store/engine/background_error_log.h"
@@ -32,9 +33,6 @@ rocksdb::Env* EnvOf(const EngineOptions& options) {
   return options.env != nullptr ? options.env : rocksdb::Env::Default();
 }
 
-const char kDamagedAdvice[] =
-    "restore it from a backup, or remove the node's data directory and let the node join anew";
-
 bool IsDirectory(const std::string& path, rocksdb::Env* env) {
   bool is_directory = false;
   return env->IsDirectory(path, &is_directory).ok() && is_directory;
@@ -49,7 +47,7 @@ Status CheckLooksLikeDatabase(const std::string& path, rocksdb::Env* env) {
   if (!env->FileExists(current).ok() || IsDirectory(current, env)) {
     return Status(Code::kCorruption, "the database " + path +
                                          " has no CURRENT file, so its contents can't be found; " +
-                                         kDamagedAdvice);
+                                         kDamageRemedy);
   }
   return Status::Ok();
 }
@@ -70,7 +68,7 @@ StatusOr<std::vector<std::string>> FindKvFamilies(const EngineOptions& options,
   }
   if (!listed.ok()) {
     return Status(Code::kCorruption, "cannot read the manifest of the database " + options.path +
-                                         ": " + listed.ToString() + "; " + kDamagedAdvice);
+                                         ": " + listed.ToString() + "; " + kDamageRemedy);
   }
   const std::set<std::string> expected{rocksdb::kDefaultColumnFamilyName, kRaftMetaFamily,
                                        kRaftLogFamily};
@@ -95,7 +93,7 @@ StatusOr<std::vector<std::string>> FindKvFamilies(const EngineOptions& options,
 Status OpenFailed(const std::string& path, const rocksdb::Status& status) {
   if (IsAccessProblem(status)) return FromRocksDb(status, "opening the database " + path);
   return Status(Code::kCorruption, "cannot open the database " + path + ": " + status.ToString() +
-                                       "; " + kDamagedAdvice);
+                                       "; " + kDamageRemedy);
 }
 
 // Reads the identity. DecodeIdentity decides whether it is usable.
@@ -106,7 +104,7 @@ StatusOr<NodeIdentity> ReadIdentity(rocksdb::DB* db, rocksdb::ColumnFamilyHandle
       db->Get(rocksdb::ReadOptions(), raft_meta, std::string(kIdentityKey), &record);
   if (status.IsNotFound()) {
     return Status(Code::kCorruption, "the database " + path + " has no identity record; " +
-                                         std::string(kDamagedAdvice));
+                                         std::string(kDamageRemedy));
   }
   if (!status.ok()) return FromRocksDb(status, "reading the identity of " + path);
   StatusOr<NodeIdentity> identity = DecodeIdentity(record);

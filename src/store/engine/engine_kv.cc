@@ -15,6 +15,7 @@
 #endif
 
 #include "common/check.h"
+#include "common/errors/remedies.h"
 #include "common/log.h"
 #include "common/progress/work_meter.h"
 #include "store/engine/engine.h"
@@ -130,10 +131,9 @@ Status Engine::ChooseKv(const std::map<uint64_t, FamilyHandle>& families) {
   const auto chosen = staged_.find(id);
   if (chosen == staged_.end()) {
     staged_.clear();
-    return Status(Code::kCorruption,
-                  "the database " + path_ + " has no column family " + KvFamilyName(id) +
-                      ", which is its applied state; restore it from a backup, or remove the "
-                      "node's data directory and let the node join anew");
+    return Status(Code::kCorruption, "the database " + path_ + " has no column family " +
+                                         KvFamilyName(id) + ", which is its applied state; " +
+                                         kDamageRemedy);
   }
   kv_ = chosen->second;
   staged_.erase(chosen);
@@ -172,8 +172,7 @@ Status Engine::FindBlobFiles() const {
                                    std::to_string(file.blob_file_size) + " bytes, but " +
                                    (status.ok() ? "it has " + std::to_string(bytes)
                                                 : std::string("there is no such file")) +
-                                   "; restore it from a backup, or remove the node's data "
-                                   "directory and let the node join anew"};
+                                   "; " + kDamageRemedy};
   }
   return Status::Ok();
 }

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "common/coding.h"
+#include "common/errors/remedies.h"
 #include "common/sealed_record.h"
 
 namespace raftkv::store {
@@ -27,8 +28,8 @@ StatusOr<NodeIdentity> DecodeIdentity(std::string_view record) {
   const std::optional<std::string_view> sealed = OpenSealed(kIdentityKey, record);
   if (!sealed) {
     return Status(Code::kCorruption,
-                  "the identity record is damaged: its checksum does not match; restore the "
-                  "directory from a backup, or remove it and let the node join anew");
+                  "the identity record is damaged: its checksum does not match; " +
+                      std::string(kDamageRemedy));
   }
   std::string_view body = *sealed;
   uint8_t version = 0;
@@ -66,8 +67,8 @@ StatusOr<uint64_t> DecodeKvFamily(std::string_view record) {
   if (!sealed) {
     return Status(Code::kCorruption,
                   "the record of where the applied state is (kv_family) is damaged: its checksum "
-                  "does not match; restore the directory from a backup, or remove it and let the "
-                  "node join anew");
+                  "does not match; " +
+                      std::string(kDamageRemedy));
   }
   std::string_view body = *sealed;
   uint8_t version = 0;

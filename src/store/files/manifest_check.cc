@@ -8,6 +8,7 @@
 
 #include "common/coding.h"
 #include "common/crc32c.h"
+#include "common/errors/remedies.h"
 #include "common/mutation.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
@@ -54,8 +55,7 @@ Status Damaged(const std::string& path, uint64_t offset, const std::string& why)
   return Status(Code::kCorruption,
                 "the list of the database's files, " + path + ", is damaged at offset " +
                     std::to_string(offset) + ": " + why +
-                    ". RocksDB would open an older state as if it were whole: restore the "
-                    "directory from a backup, or remove it and let the node join anew");
+                    ". RocksDB would open an older state as if it were whole: " + kDamageRemedy);
 }
 
 // Returns whether the damaged chunk at `offset` has nothing but zeros in one of its sectors.

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "common/coding.h"
+#include "common/errors/remedies.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
 #include "store/files/wal_format.h"
@@ -151,8 +152,8 @@ Status CheckNewestWalIsThere(const std::string& db_path) {
                     " speaks of number " + std::to_string(*highest) + ", but the newest there is " +
                     (files.empty() ? "none" : std::to_string(files.back().number)) +
                     ". Writes that were acknowledged may be lost with it, and a start would not "
-                    "notice: restore the directory from a backup, or remove it and let the node "
-                    "join anew");
+                    "notice: " +
+                    kDamageRemedy);
 }
 
 }  // namespace raftkv::store

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/errors/remedies.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_check.h"
 #include "store/files/wal_file_scan.h"
@@ -11,10 +12,10 @@
 namespace raftkv::store {
 namespace {
 
-const char kAdvice[] =
-    "Writes that were acknowledged may be lost, so this node does not start. Keep the directory "
-    "for "
-    "inspection (raftkv-dump); restore it from a backup, or remove it and let the node join anew";
+std::string RefusalOfWal() {
+  return std::string("Writes that were acknowledged may be lost, so this node does not start; ") +
+         kDamageRemedy;
+}
 
 std::string Where(const std::string& db_path, const WalFileScan& scan) {
   return "the WAL file " + db_path + "/" + scan.report.name + " is damaged at offset " +
@@ -36,15 +37,15 @@ StatusOr<WalScan> JudgeDamage(const std::string& db_path, const std::vector<WalF
                               size_t at, WalScan result) {
   const WalFileScan& damaged = scans[at];
   if (damaged.intact_offset) {
-    return Status(Code::kCorruption, Where(db_path, damaged) +
-                                         ", and intact records follow, the first at offset " +
-                                         std::to_string(*damaged.intact_offset) + ". " + kAdvice);
+    return Status(Code::kCorruption,
+                  Where(db_path, damaged) + ", and intact records follow, the first at offset " +
+                      std::to_string(*damaged.intact_offset) + ". " + RefusalOfWal());
   }
   for (size_t i = at + 1; i < scans.size(); ++i) {
     if (IsUnused(scans[i])) continue;
     return Status(Code::kCorruption, Where(db_path, damaged) +
                                          ", and it is not the newest: " + scans[i].report.name +
-                                         " was written after it. " + kAdvice);
+                                         " was written after it. " + RefusalOfWal());
   }
   result.recovery = WalRecovery::kTornTail;
   result.torn_file = damaged.report.name;

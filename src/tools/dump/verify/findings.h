@@ -71,7 +71,7 @@ std::string RevisionText(store::Revision revision);
 
 // The advice for a directory that can't be trusted.
 inline constexpr char kReplaceAdvice[] =
-    "keep a copy of the directory; restore it from a backup, or remove it and let the node join "
-    "anew; if no other member has the data, raftkv-dump salvage takes out what is intact";
+    "keep the directory. If other members have the data, run raftkvctl member heal; otherwise "
+    "restore it from a backup, or get what is readable with raftkv-dump salvage";
 
 }  // namespace raftkv::tools::dump

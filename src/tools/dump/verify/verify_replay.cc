@@ -85,10 +85,11 @@ class StateComparison {
 
   void Problem(Place place, std::string what) {
     place.family = stored_->kv()->GetName();
-    findings_->Problem({kReplay, std::move(place), std::move(what),
-                        "the state is not what its own log made: replicas differ",
-                        "compare with another member (raftkv-dump diff); remove the one that is "
-                        "wrong and let it join anew"});
+    findings_->Problem(
+        {kReplay, std::move(place), std::move(what),
+         "the state is not what its own log made: replicas differ",
+         "compare with another member (raftkv-dump diff); run raftkvctl member heal for the one "
+         "that is wrong. If there is no other, keep the directory and restore a backup"});
   }
 
   void Unreadable(const Status& status) {

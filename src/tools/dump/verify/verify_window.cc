@@ -184,8 +184,8 @@ class WindowVerifier {
           .revision = store::Revision{*candidates_.rbegin(), 0}},
          "the state does not have what this entry put",
          "the state is not what its own log made: replicas differ",
-         "compare with another member (raftkv-dump diff); remove the one that is wrong and let it "
-         "join anew"});
+         "compare with another member (raftkv-dump diff); run raftkvctl member heal for the one "
+         "that is wrong. If there is no other, keep the directory and restore a backup"});
     return false;
   }
 
