@@ -3,6 +3,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "common/errors/remedies.h"
+
 namespace raftkv {
 
 std::string_view CodeName(Code code) {
@@ -52,7 +54,8 @@ std::string_view CodeName(Code code) {
 }
 
 Status SystemError(const std::string& what) {
-  return {Code::kIoError, "can't " + what + ": " + std::strerror(errno)};
+  const char* const remedy = errno == ENOSPC || errno == EDQUOT ? full_disk_remedy.load() : "";
+  return {Code::kIoError, "can't " + what + ": " + std::strerror(errno) + remedy};
 }
 
 std::string Status::ToString() const {

@@ -1,7 +1,12 @@
 #include "store/files/database_copy.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
 #include <filesystem>
 
+#include "common/files/new_file.h"
 #include "store/files/engine_files.h"
 
 namespace raftkv::store {
@@ -20,6 +25,18 @@ bool TryToLink(const fs::path& from, const fs::path& to) {
   return !error;
 }
 
+// std::filesystem::copy_file reports a full disk as an I/O error, which looks like a broken source.
+Status CopyBytes(int source, const std::string& from, int target, const std::string& to) {
+  std::string buffer(256 << 10, '\0');
+  for (;;) {
+    const ssize_t bytes = read(source, buffer.data(), buffer.size());
+    if (bytes < 0 && errno == EINTR) continue;
+    if (bytes <= 0) return bytes == 0 ? Status::Ok() : SystemError("read " + from);
+    if (!WriteAll(target, {buffer.data(), static_cast<size_t>(bytes)}))
+      return SystemError("write " + to);
+  }
+}
+
 }  // namespace
 
 Status MakeDirectory(const std::string& path) {
@@ -32,9 +49,13 @@ Status CopyFile(const std::string& from, const std::string& to) {
   // Tables and blob files never change once they are written.
   if ((from.ends_with(".sst") || from.ends_with(".blob")) && TryToLink(from, to))
     return Status::Ok();
-  std::error_code error;
-  fs::copy_file(from, to, error);
-  return error ? CopyFailed("copying " + from + " to " + to, error) : Status::Ok();
+  const int source = open(from.c_str(), O_RDONLY | O_CLOEXEC);
+  if (source < 0) return SystemError("open " + from);
+  const int target = open(to.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  Status status = target < 0 ? SystemError("make " + to) : CopyBytes(source, from, target, to);
+  if (target >= 0 && close(target) != 0 && status.ok()) status = SystemError("write " + to);
+  close(source);
+  return status;
 }
 
 Status CopyDatabase(const std::string& db_path, const std::string& copy_path, bool shares_wal) {

@@ -6,10 +6,17 @@
 #include <cstring>
 #include <filesystem>
 
+#include "common/errors/remedies.h"
+
 namespace raftkv::tools {
 namespace {
 
 namespace fs = std::filesystem;
+
+void AdviseOnFullDisk() {
+  full_disk_remedy =
+      "; if the temporary files lack room, put them on another disk with --scratch-dir or TMPDIR";
+}
 
 }  // namespace
 
@@ -20,6 +27,7 @@ std::string ScratchParent(const std::string& parent) {
 }
 
 StatusOr<std::unique_ptr<NewFile>> MakeScratchFile(const std::string& parent) {
+  AdviseOnFullDisk();
   const std::string directory = ScratchParent(parent);
   auto file = std::make_unique<NewFile>();
   if (file->CreateUnnamed(directory).ok()) return file;
@@ -27,10 +35,12 @@ StatusOr<std::unique_ptr<NewFile>> MakeScratchFile(const std::string& parent) {
 }
 
 StatusOr<std::unique_ptr<ScratchDirectory>> ScratchDirectory::Make(const std::string& parent) {
+  AdviseOnFullDisk();
   const std::string base = ScratchParent(parent);
   std::string path = base + "/" + program_invocation_short_name + ".XXXXXX";
   if (mkdtemp(path.data()) == nullptr) {
-    return Status(Code::kIoError, "no scratch directory in " + base + ": " + std::strerror(errno));
+    return Status(Code::kIoError, "no scratch directory in " + base + ": " + std::strerror(errno) +
+                                      " (see --scratch-dir and TMPDIR)");
   }
   return std::unique_ptr<ScratchDirectory>(new ScratchDirectory(path));
 }

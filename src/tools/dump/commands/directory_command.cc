@@ -25,7 +25,7 @@ Status DirectoryCommand::Prepare() {
   if (input_.is_converted()) live_ = false;
   RAFTKV_RETURN_IF_ERROR(replay_flags_.Prepare(live_));
   if (!live_) return Status::Ok();
-  RAFTKV_ASSIGN_OR_RETURN(live_scratch_, ScratchDirectory::Make(""));
+  RAFTKV_ASSIGN_OR_RETURN(live_scratch_, ScratchDirectory::Make(replay_flags_.scratch_parent()));
   return Status::Ok();
 }
 

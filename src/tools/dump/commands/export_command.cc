@@ -94,6 +94,7 @@ class ExportCommand : public DirectoryCommand {
     options->add_option("--prefix", prefix_, "Only keys that start so");
     options->add_flag("--hex-input", hex_input_, "The prefix is hexadecimal");
     flags_.AddTo(options, /*to_is_required=*/false);
+    ConvertIn(&flags_.scratch_parent());
   }
 
  private:

@@ -36,6 +36,7 @@ class RebuildFlags {
   backup::Target BackupTarget() const;
 
   RebuildOptions& options() { return options_; }
+  const std::string& scratch_parent() const { return scratch_dir_; }
   const ScratchDirectory& scratch() const { return *scratch_; }
 
  private:

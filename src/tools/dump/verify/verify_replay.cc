@@ -128,6 +128,14 @@ void VerifyReplay(store::Engine* engine, const ScratchDirectory& scratch, Findin
             ": a copy of this directory or a snapshot as of then");
   }
   const auto rebuilt = Rebuild(engine, scratch, applied->position.index);
+  if (rebuilt.status().code() == Code::kIoError) {
+    return findings->Problem(
+        {kReplay,
+         {},
+         rebuilt.status().message(),
+         "this check could not be made, which does not mean that the directory is damaged",
+         "remove the cause, and verify again"});
+  }
   if (!rebuilt.ok()) {
     findings->Damage(kReplay, {}, rebuilt.status().message(),
                      "the state could not be compared with what the log makes");
