@@ -219,6 +219,11 @@ class TableFileSystem : public rocksdb::FileSystemWrapper {
                                std::unique_ptr<FSRandomAccessFile>* out,
                                IODebugContext* debug) override {
     IOStatus status = FileSystemWrapper::NewRandomAccessFile(path, options, out, debug);
+    // RocksDB looks for a missing table under LevelDB's name too, and would report only that name.
+    if (status.IsPathNotFound() && path.ends_with(".ldb")) {
+      return IOStatus::PathNotFound("the table " + path.substr(0, path.rfind('.')) +
+                                    ".sst is missing");
+    }
     const bool is_slice = path.substr(path.rfind('/') + 1).starts_with(kSliceFilePrefix);
     if (!status.ok() || (!is_slice && !path.ends_with(".sst"))) return status;
     uint64_t bytes = 0;

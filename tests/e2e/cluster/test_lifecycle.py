@@ -410,7 +410,7 @@ def test_damaged_files_are_refused_every_time(single):
     table = newest(single.db_dir, "*.sst")
     table.rename(single.data_dir / "aside")
     for _ in range(2):
-        refuses(single, table.stem)  # (RocksDB speaks of it by its old extension, .ldb)
+        refuses(single, table.name)
     (single.data_dir / "aside").rename(table)
     starts_with_its_data(single)
 
