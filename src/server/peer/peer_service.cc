@@ -41,6 +41,49 @@ peer::v1::MembersResponse Describe(const JoinedCluster& cluster) {
   return response;
 }
 
+// Refuses one call of a method that the peer port does not have. It owns itself, as UnaryCall does.
+class StrayCall final : public Tag {
+ public:
+  static void Expect(grpc::AsyncGenericService* service, GrpcLoop* loop) {
+    auto* const call = new StrayCall(service, loop);
+    call->Given();
+    service->RequestCall(&call->context_, &call->stream_, loop->queue(), loop->queue(), call);
+  }
+
+  void Proceed(bool ok) override {
+    if (std::exchange(is_refused_, true) || !ok) {
+      delete this;
+      return;
+    }
+    Expect(service_, loop_);
+    Given();
+    stream_.Finish(Refusal(context_.method()), this);
+  }
+
+ private:
+  StrayCall(grpc::AsyncGenericService* service, GrpcLoop* loop) : service_(service), loop_(loop) {
+    loop_->open()->Add();
+  }
+  ~StrayCall() override { loop_->open()->Remove(); }
+
+  // Newer members rely on UNIMPLEMENTED, but clients would take it for the sign of an old server.
+  static grpc::Status Refusal(const std::string& method) {
+    for (const char* package : {"/etcdserverpb.", "/raftkvpb.", "/v3lockpb.", "/v3electionpb."}) {
+      if (!method.starts_with(package)) continue;
+      return {grpc::StatusCode::FAILED_PRECONDITION,
+              "raftkv: this is the peer port, which only members use; connect to the port in "
+              "--listen-client-urls, usually 2379"};
+    }
+    return {grpc::StatusCode::UNIMPLEMENTED, "the peer port has no such call"};
+  }
+
+  grpc::AsyncGenericService* const service_;
+  GrpcLoop* const loop_;
+  grpc::GenericServerContext context_;
+  grpc::GenericServerAsyncReaderWriter stream_{&context_};
+  bool is_refused_ = false;
+};
+
 }  // namespace
 
 // Reads a stream with gRPC's library. SetMembers may end it from another thread at any time: whoever
@@ -194,6 +237,7 @@ Status PeerService::Listen(const std::vector<Url>& urls, rpc::EventLoop* event_l
   builder.SetMaxReceiveMessageSize(-1);
   acceptor_->AddTo(&builder);
   builder.RegisterService(&service_);
+  builder.RegisterAsyncGenericService(&other_calls_);
   loop_.AddTo(&builder);
   server_ = builder.BuildAndStart();
   if (server_ == nullptr) return {Code::kInternal, "can't start the peer server"};
@@ -223,6 +267,7 @@ void PeerService::Start() {
   AcceptStanding();
   AcceptHashKv();
   AcceptTokenUses();
+  StrayCall::Expect(&other_calls_, &loop_);
 }
 
 void PeerService::Shutdown() {

@@ -1,6 +1,8 @@
 // Serves the calls and streams that come from other nodes.
 #pragma once
 
+#include <grpcpp/generic/async_generic_service.h>
+
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -126,6 +128,7 @@ class PeerService {
   CallerCheck check_;
 
   peer::v1::Peer::AsyncService service_;
+  grpc::AsyncGenericService other_calls_;
   GrpcLoop loop_;
   std::unique_ptr<rpc::Server> raft_streams_;
   std::unique_ptr<ConnectionAcceptor> acceptor_;

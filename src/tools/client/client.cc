@@ -42,6 +42,10 @@ const std::shared_ptr<const tls::CertificateFiles>& NoCertificates() {
 }
 
 std::string Describe(const grpc::Status& status) {
+  if (status.error_message().empty() && status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
+    return "the server does not have this call; check that the endpoint is a client port, and not "
+           "a peer port";
+  }
   if (status.error_message().empty()) return "gRPC status " + std::to_string(status.error_code());
   const std::string_view advice = AdviceFor(status.error_message());
   return status.error_message() + (advice.empty() ? "" : ": ") + std::string(advice);
