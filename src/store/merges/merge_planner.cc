@@ -16,6 +16,7 @@ using std::chrono::minutes;
 using std::chrono::seconds;
 
 constexpr seconds kRewriteRestMin(5);
+constexpr uint64_t kBlobGrowthMebibytes = 128;
 constexpr size_t kFlushesBetweenSteps = 6;  // an upper estimate
 
 bool HasMuchGarbage(const StateSize& size) {
@@ -132,8 +133,8 @@ void MergePlanner::LookForGarbage(const MergeFacts& facts) {
   // Garbage in blob files shows only when tables are merged, so look once they have doubled.
   blob_bytes_in_use_ = std::min(blob_bytes_in_use_, facts.kv.blob_file_size);
   const uint64_t growth = facts.kv.blob_file_size - blob_bytes_in_use_;
-  if (growth >=
-      std::max(128 * options_.mebibyte, blob_bytes_in_use_ + BytesOfReferringTables(facts.kv))) {
+  if (growth >= std::max(kBlobGrowthMebibytes * options_.mebibyte,
+                         blob_bytes_in_use_ + BytesOfReferringTables(facts.kv))) {
     make_due(facts.now);
   }
   const bool is_moving = std::exchange(moved_bytes_, facts.moved_bytes) != facts.moved_bytes;
@@ -167,8 +168,13 @@ void MergePlanner::StepRewrite(const MergeFacts& facts, MergeOrders* orders) {
   const Time::duration took = facts.now - began_at_;
   orders->has_rewritten = status.ok();
   if (status.ok()) {
+    // Growth alone begins a rewrite (LookForGarbage). If it is still there, it was no garbage.
+    const bool has_grown = BytesAbove(facts.kv.blob_file_size, blob_bytes_in_use_) >=
+                           std::max(kBlobGrowthMebibytes * options_.mebibyte, blob_bytes_in_use_);
     LogEvent(EventKind::kStorage, LogLevel::kInfo, "{} pieces={} disk_bytes={}..{} seconds={:.3f}",
-             rewrite_->is_requested() ? "defragmented" : "freed the space of deleted data",
+             rewrite_->is_requested() ? "defragmented"
+             : has_grown ? "merged the tables, as is routine when the large values have doubled"
+                         : "freed the space of deleted data",
              rewrite_->pieces(), bytes_before_, facts.measure_disk(),
              std::chrono::duration<double>(took).count());
     blob_bytes_in_use_ = facts.kv.blob_file_size;
