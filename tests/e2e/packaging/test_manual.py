@@ -16,6 +16,8 @@ from installation import require_namespaces
 
 UNIT = dict(re.findall(r"(?m)^(\w+)=(.*)", (REPO / "packaging/server/raftkv.service").read_text()))
 ENVIRONMENT = {"PATH": "/opt/bin:/usr/sbin:/usr/bin"}
+# Hashing a password can take seconds while other tests keep the machine busy.
+PATIENT = 'raftkvctl() { command raftkvctl --command-timeout=30s "$@"; }\n'
 
 
 def blocks(page, heading):
@@ -48,8 +50,8 @@ class Machine:
         return [*words, "bash", "-ec", script]
 
     def type(self, script, check=True):
-        done = subprocess.run(self.command(script, self.mounts), input="a password\n", env=ENVIRONMENT, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        done = subprocess.run(self.command(PATIENT + script, self.mounts), input="a password\n", env=ENVIRONMENT,
+                              text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
         assert done.returncode == 0 or not check, f"{script}\n{done.stdout}"
         return done.stdout
 
