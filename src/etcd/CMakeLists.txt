@@ -7,6 +7,6 @@ raftkv_library(raftkv_etcd_export
 raftkv_library(raftkv_etcd
   SOURCES accounts.cc bolt_reader.cc convert.cc data_directory.cc database.cc import.cc
           input_file.cc log_reader.cc log_replay.cc members.cc origin.cc progress.cc record_sorter.cc
-          file_stamps.cc v2_store.cc
+          file_stamps.cc v2_store.cc log_files.cc
   DEPENDS raftkv_etcd_export raftkv_store raftkv_wal nlohmann_json::nlohmann_json)
 target_compile_options(raftkv_etcd PRIVATE ${RAFTKV_TOOL_CODE})

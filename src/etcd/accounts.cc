@@ -59,7 +59,10 @@ Status ReadUsers(const Database& database, Accounts* accounts) {
     rights::User& user = accounts->users[found.name()];
     if (!found.options().no_password()) user.set_password_hash(found.password_hash());
     for (const std::string& role : std::set(found.roles().begin(), found.roles().end())) {
-      if (role == store::kRootRole || accounts->roles.contains(role)) user.add_roles(role);
+      // Another copy of a damaged database may have the role.
+      if (role == store::kRootRole || accounts->roles.contains(role) ||
+          database.bolt().skips_damage())
+        user.add_roles(role);
     }
     return Status::Ok();
   });
@@ -96,7 +99,7 @@ StatusOr<Accounts> ReadAccounts(const Database& database) {
   const auto root = accounts.users.find(std::string(store::kRootUser));
   const bool has_root = root != accounts.users.end() &&
                         std::ranges::count(root->second.roles(), store::kRootRole) > 0;
-  if (accounts.is_enabled && !has_root) {
+  if (accounts.is_enabled && !has_root && !database.bolt().skips_damage()) {
     return database.file().Damaged("authentication is on, but no user root has the role root");
   }
   return accounts;

@@ -3,6 +3,8 @@
 #include <bit>
 #include <optional>
 
+#include <algorithm>
+#include <vector>
 #include "etcd/bolt_format.h"
 
 namespace raftkv::etcd {
@@ -52,14 +54,38 @@ std::optional<Meta> FindSecondMeta(const InputFile& file) {
   return std::nullopt;
 }
 
+uint64_t BytesInZeroSectors(std::string_view node, uint64_t begin, uint64_t end) {
+  constexpr uint64_t kSector = 512;
+  uint64_t bytes = 0;
+  for (uint64_t at = begin - begin % kSector; at < end && at + kSector <= node.size();
+       at += kSector) {
+    if (node.substr(at, kSector).find_first_not_of('\0') != node.npos) continue;
+    bytes += std::min(end, at + kSector) - std::max(begin, at);
+  }
+  return bytes;
+}
+
 }  // namespace
 
 // Visits one tree.
 class BoltReader::Walk {
  public:
-  Walk(const BoltReader* reader, const Visitor* visit)
-      : reader_(reader), visit_(visit), pages_left_(reader->pages_) {}
+  Walk(const BoltReader* reader, const Visitor* visit, std::string_view bucket = {},
+       OnGap on_gap = nullptr)
+      : reader_(reader),
+        visit_(visit),
+        bucket_(bucket),
+        on_gap_(std::move(on_gap)),
+        pages_left_(reader->pages_) {}
 
+  Status Tree(const Bucket& tree) {
+    RAFTKV_RETURN_IF_ERROR(
+        Tolerate(tree.root == 0 ? Leaf(tree.inline_leaf, tree.inline_offset) : Page(tree.root, 0)));
+    EndGap("");
+    return Status::Ok();
+  }
+
+ private:
   Status Page(uint64_t page, int depth) {
     if (page < bolt::kFirstTreePage || page >= reader_->pages_) {
       return reader_->file_->Damaged("a branch leads to page " + std::to_string(page) +
@@ -87,33 +113,68 @@ class BoltReader::Walk {
     RAFTKV_ASSIGN_OR_RETURN(const size_t end, ElementsEnd(node, offset));
     if (Load<uint16_t>(node, 8) != bolt::kLeaf) return Bad(offset, "is neither branch nor leaf");
     for (size_t at = bolt::kHeaderBytes; at < end; at += bolt::kElementBytes) {
-      const uint64_t key_at = at + Load<uint32_t>(node, at + 4);
-      const uint64_t key_bytes = Load<uint32_t>(node, at + 8);
-      const uint64_t value_bytes = Load<uint32_t>(node, at + 12);
-      // The bytes of the first record follow the elements, so a wrong count is noticed.
-      const bool is_in_place = at == bolt::kHeaderBytes ? key_at == end : key_at >= end;
-      if (!is_in_place || key_at + key_bytes + value_bytes > node.size()) {
-        return Bad(offset, "has a record that is out of place");
-      }
-      const Record record{node.substr(key_at, key_bytes),
-                          node.substr(key_at + key_bytes, value_bytes), offset + key_at + key_bytes,
-                          (Load<uint32_t>(node, at) & bolt::kBucketFlag) != 0};
-      if (record.key <= last_key_) return Bad(offset, "has a key that is out of order");
-      last_key_ = record.key;
-      RAFTKV_RETURN_IF_ERROR((*visit_)(record));
+      RAFTKV_RETURN_IF_ERROR(Tolerate(Element(node, offset, at, end)));
     }
     return Status::Ok();
   }
 
- private:
+  Status Element(std::string_view node, uint64_t offset, size_t at, size_t end) {
+    const uint64_t key_at = at + Load<uint32_t>(node, at + 4);
+    const uint64_t key_bytes = Load<uint32_t>(node, at + 8);
+    const uint64_t value_bytes = Load<uint32_t>(node, at + 12);
+    // The bytes of the first record follow the elements, so a wrong count is noticed.
+    const bool is_in_place = at == bolt::kHeaderBytes ? key_at == end : key_at >= end;
+    if (!is_in_place || key_at + key_bytes + value_bytes > node.size()) {
+      return Bad(offset, "has a record that is out of place");
+    }
+    Record record{node.substr(key_at, key_bytes), node.substr(key_at + key_bytes, value_bytes),
+                  offset + key_at + key_bytes, (Load<uint32_t>(node, at) & bolt::kBucketFlag) != 0};
+    if (reader_->skips_damage())
+      record.zeroed_bytes = BytesInZeroSectors(node, key_at, key_at + key_bytes + value_bytes);
+    record.is_last_in_leaf = at + bolt::kElementBytes == end;
+    if (record.key <= last_key_ || (!end_key_.empty() && record.key >= end_key_)) {
+      return Bad(offset, "has a key that is out of order");
+    }
+    RAFTKV_RETURN_IF_ERROR((*visit_)(record));
+    EndGap(record.key);
+    last_key_ = record.key;
+    return Status::Ok();
+  }
+
+  // `first_key` is the lowest key that can have been in the damaged part, if that is known.
+  Status Tolerate(const Status& status, std::string_view first_key = {}) {
+    if (!on_gap_ || status.code() != Code::kCorruption) return status;
+    if (!gap_)
+      gap_ = {bucket_, first_key > last_key_ ? std::string(first_key) : last_key_ + '\0', "",
+              status.message()};
+    return Status::Ok();
+  }
+
+  void EndGap(std::string_view key) {
+    if (!gap_) return;
+    gap_->to = key;
+    on_gap_(*std::exchange(gap_, std::nullopt));
+  }
+
+  static std::string_view BranchKey(std::string_view node, size_t at) {
+    return node.substr(std::min<uint64_t>(node.size(), at + Load<uint32_t>(node, at)),
+                       Load<uint32_t>(node, at + 4));
+  }
+
   Status Branch(std::string_view node, uint64_t offset, int depth) {
     RAFTKV_ASSIGN_OR_RETURN(const size_t end, ElementsEnd(node, offset));
     if (bolt::kHeaderBytes + Load<uint32_t>(node, bolt::kHeaderBytes) != end ||
         end == bolt::kHeaderBytes) {
       return Bad(offset, "has a wrong number of children");
     }
+    const std::string_view own_end = end_key_;
     for (size_t at = bolt::kHeaderBytes; at < end; at += bolt::kElementBytes) {
-      RAFTKV_RETURN_IF_ERROR(Page(Load<uint64_t>(node, at + 8), depth + 1));
+      const std::string_view key = BranchKey(node, at);
+      const size_t next = at + bolt::kElementBytes;
+      // Without this bound, one key that damage has raised would put all later ones out of order.
+      end_key_ =
+          on_gap_ && next < end && BranchKey(node, next) > key ? BranchKey(node, next) : own_end;
+      RAFTKV_RETURN_IF_ERROR(Tolerate(Page(Load<uint64_t>(node, at + 8), depth + 1), key));
     }
     return Status::Ok();
   }
@@ -131,8 +192,12 @@ class BoltReader::Walk {
 
   const BoltReader* const reader_;
   const Visitor* const visit_;
+  const std::string_view bucket_;
+  const OnGap on_gap_;
   uint64_t pages_left_;
   std::string last_key_;
+  std::string_view end_key_;
+  std::optional<Gap> gap_;
 };
 
 bool BoltReader::HasMagic(const InputFile& file) {
@@ -142,12 +207,42 @@ bool BoltReader::HasMagic(const InputFile& file) {
   return is_first || FindSecondMeta(file).has_value();
 }
 
-StatusOr<BoltReader> BoltReader::Open(const InputFile* file) {
+StatusOr<BoltReader> BoltReader::Open(const InputFile* file, OnGap on_gap) {
   BoltReader reader(file);
-  RAFTKV_ASSIGN_OR_RETURN(const uint64_t root, reader.ChooseMeta());
-  const Visitor add = [&reader](const Record& record) { return reader.AddBucket(record); };
-  RAFTKV_RETURN_IF_ERROR(Walk(&reader, &add).Page(root, 0));
+  reader.on_gap_ = std::move(on_gap);
+  const StatusOr<uint64_t> root = reader.ChooseMeta();
+  Status status = root.ok() ? reader.ReadBuckets(*root) : root.status();
+  if (reader.skips_damage() && status.code() == Code::kCorruption) {
+    reader.on_gap_({.why = status.message()});
+    status = reader.FindBuckets();
+  }
+  RAFTKV_RETURN_IF_ERROR(status);
   return reader;
+}
+
+Status BoltReader::ReadBuckets(uint64_t root, const OnGap& on_gap) {
+  buckets_.clear();
+  const Visitor add = [this](const Record& record) { return AddBucket(record); };
+  return Walk(this, &add, "", on_gap).Tree({.root = root});
+}
+
+// Takes the newest list of buckets that is whole, or else what is left of the newest.
+Status BoltReader::FindBuckets() {
+  constexpr uint64_t kUsualPageBytes = 4096;
+  std::vector<Meta> metas;
+  for (const std::optional<Meta>& meta : {ReadMeta(*file_, 0), FindSecondMeta(*file_)}) {
+    if (meta) metas.push_back(*meta);
+  }
+  std::ranges::sort(metas, std::greater(), &Meta::transaction);
+  if (metas.empty()) page_bytes_ = kUsualPageBytes;
+  pages_ = (file_->size() + page_bytes_ - 1) / page_bytes_;
+  for (const Meta& meta : metas) {
+    const Status status = ReadBuckets(meta.root);
+    if (status.code() != Code::kCorruption) return status;
+    lacks_meta_ = true;
+  }
+  lacks_buckets_ = true;
+  return ReadBuckets(metas.empty() ? 0 : metas.front().root, [](const Gap&) {});
 }
 
 StatusOr<uint64_t> BoltReader::ChooseMeta() {
@@ -169,7 +264,7 @@ StatusOr<uint64_t> BoltReader::ChooseMeta() {
 }
 
 Status BoltReader::AddBucket(const Record& record) {
-  if (!record.is_bucket || record.value.size() < bolt::kBucketBytes ||
+  if (!record.is_bucket || record.LooksZeroed() || record.value.size() < bolt::kBucketBytes ||
       buckets_.size() == kBucketsMax) {
     return file_->Damaged("its list of buckets is malformed");
   }
@@ -182,10 +277,22 @@ Status BoltReader::AddBucket(const Record& record) {
 
 Status BoltReader::ForEach(std::string_view bucket, const Visitor& visit) const {
   const auto found = buckets_.find(bucket);
-  if (found == buckets_.end()) return Status::Ok();
-  Walk walk(this, &visit);
-  const Bucket& tree = found->second;
-  return tree.root == 0 ? walk.Leaf(tree.inline_leaf, tree.inline_offset) : walk.Page(tree.root, 0);
+  if (found != buckets_.end()) return Walk(this, &visit, bucket, on_gap_).Tree(found->second);
+  if (lacks_buckets_)
+    on_gap_(
+        {.bucket = bucket, .why = file_->Damaged("its list of buckets is unreadable").message()});
+  return Status::Ok();
+}
+
+Status BoltReader::ForEachInAnyLeaf(const Visitor& visit) const {
+  std::string header;
+  for (uint64_t page = bolt::kFirstTreePage; page < pages_; ++page) {
+    RAFTKV_RETURN_IF_ERROR(file_->Read(page * page_bytes_, bolt::kHeaderBytes, &header));
+    if (Load<uint64_t>(header, 0) != page || Load<uint16_t>(header, 8) != bolt::kLeaf) continue;
+    const Status status = Walk(this, &visit).Tree({.root = page});
+    if (status.code() != Code::kCorruption) RAFTKV_RETURN_IF_ERROR(status);
+  }
+  return Status::Ok();
 }
 
 }  // namespace raftkv::etcd

@@ -79,6 +79,33 @@ StatusOr<std::unique_ptr<Database>> Database::Open(std::unique_ptr<InputFile> fi
   return database;
 }
 
+StatusOr<std::unique_ptr<Database>> Database::OpenDamaged(std::unique_ptr<InputFile> file,
+                                                          BoltReader::OnGap on_gap,
+                                                          Progress* progress) {
+  file->ReadDamageAsZeros();
+  RAFTKV_ASSIGN_OR_RETURN(BoltReader bolt, BoltReader::Open(file.get(), std::move(on_gap)));
+  std::unique_ptr<Database> database(new Database(std::move(file), std::move(bolt)));
+  Facts& facts = database->facts_;
+  RAFTKV_RETURN_IF_ERROR(database->CheckDigest(DigestRule::kDataDirectory, progress));
+  RAFTKV_RETURN_IF_ERROR(database->ReadMetaBucket());
+  facts.revision = std::max(facts.revision, facts.compact_revision);
+  RAFTKV_RETURN_IF_ERROR(database->ForEachVersion([&facts](const Version* version) {
+    facts.revision = std::max(facts.revision, version->revision.main);
+    return Status::Ok();
+  }));
+  RAFTKV_RETURN_IF_ERROR(database->ForEachLease([&facts](const pb::Lease&) {
+    ++facts.leases;
+    return Status::Ok();
+  }));
+  RAFTKV_RETURN_IF_ERROR(
+      database->bolt_.ForEach(kMembersBucket, [&facts](const BoltReader::Record&) {
+        facts.has_members = true;
+        return Status::Ok();
+      }));
+  RAFTKV_RETURN_IF_ERROR(database->ReadOwnBucket());
+  return database;
+}
+
 Status Database::CheckDigest(DigestRule rule, Progress* progress) {
   constexpr uint64_t kPieceBytes = 1 << 20;
   const uint64_t size = file_->size();
@@ -186,7 +213,8 @@ Status Database::ReadOwnBucket() {
 
 Status Database::Parse(const BoltReader::Record& record, const char* what,
                        google::protobuf::MessageLite* message) const {
-  if (message->ParseFromArray(record.value.data(), static_cast<int>(record.value.size()))) {
+  if ((facts_.has_digest || !record.LooksZeroed()) &&
+      message->ParseFromArray(record.value.data(), static_cast<int>(record.value.size()))) {
     return Status::Ok();
   }
   return file_->Damaged(std::string(what) + " at offset " + std::to_string(record.offset) +
@@ -194,18 +222,26 @@ Status Database::Parse(const BoltReader::Record& record, const char* what,
 }
 
 Status Database::DecodeVersion(const BoltReader::Record& record, Version* version) const {
-  RAFTKV_RETURN_IF_ERROR(Parse(record, "a version of a key", &version->kv));
+  RAFTKV_RETURN_IF_ERROR(
+      Parse({.value = record.value, .offset = record.offset}, "a version of a key", &version->kv));
   const mvccpb::KeyValue& kv = version->kv;
   version->revision = DecodeRevision(record.key).value_or(store::Revision());
   version->is_deletion =
       record.key.size() == kRevisionKeyBytes + 1 && record.key.back() == kDeletionMark;
   version->offset = record.offset;
   version->bytes = record.value.size();
+  // Many values end in a zero byte, as those of Kubernetes do, and a leaf's last sector may have just that.
+  version->has_zero_sector =
+      !facts_.has_digest &&
+      record.zeroed_bytes > (record.is_last_in_leaf && !version->is_deletion ? 1 : 0);
+  version->is_last_in_leaf = record.is_last_in_leaf;
   const int64_t main = version->revision.main;
   const bool is_put = record.key.size() == kRevisionKeyBytes && kv.mod_revision() == main &&
                       kv.create_revision() > 1 && kv.create_revision() <= main &&
                       kv.version() > 0 && kv.version() <= store::kRaisedRevisionMax;
-  if (main > 1 && !kv.key().empty() && (is_put || version->is_deletion)) return Status::Ok();
+  if (main > 1 && !kv.key().empty() &&
+      (is_put || (version->is_deletion && !version->has_zero_sector)))
+    return Status::Ok();
   return file_->Damaged("the version of a key at offset " + std::to_string(record.offset) +
                         " contradicts itself");
 }
@@ -223,6 +259,14 @@ Status Database::ForEachVersion(const std::function<Status(Version*)>& visit) co
     if (std::exchange(last, revision) == revision)
       return file_->Damaged("a revision is there twice");
     return visit(&version);
+  });
+}
+
+Status Database::ForEachVersionInAnyLeaf(const std::function<Status(Version*)>& visit) const {
+  Version version;
+  return bolt_.ForEachInAnyLeaf([&](const BoltReader::Record& record) {
+    const bool is_version = DecodeRevision(record.key) && DecodeVersion(record, &version).ok();
+    return is_version ? visit(&version) : Status::Ok();
   });
 }
 

@@ -41,6 +41,8 @@ struct Version {
   mvccpb::KeyValue kv;  // of a deletion, only the key
   uint64_t offset = 0;  // where `kv` is in the file
   uint64_t bytes = 0;
+  bool has_zero_sector = false;  // which may be damage, or part of the value
+  bool is_last_in_leaf = false;
 };
 
 class Database {
@@ -69,6 +71,12 @@ class Database {
   static StatusOr<std::unique_ptr<Database>> Open(std::unique_ptr<InputFile> file, DigestRule rule,
                                                   Progress* progress);
 
+  // Opens the file so that all reads pass over damage, and report it to `on_gap`. Of the facts, `hash`,
+  // `versions` and `has_alarms` are not set.
+  static StatusOr<std::unique_ptr<Database>> OpenDamaged(std::unique_ptr<InputFile> file,
+                                                         BoltReader::OnGap on_gap,
+                                                         Progress* progress);
+
   const Facts& facts() const { return facts_; }
   // Returns whether this is a backup of a raftkv cluster that no etcd has restored.
   bool is_own() const { return facts_.own_applied && !facts_.has_members; }
@@ -77,6 +85,8 @@ class Database {
 
   // Visits the history in the order of revisions. The visitor may take the version's contents.
   Status ForEachVersion(const std::function<Status(Version*)>& visit) const;
+  // Works like BoltReader::ForEachInAnyLeaf.
+  Status ForEachVersionInAnyLeaf(const std::function<Status(Version*)>& visit) const;
   // Reads `kv` again, from where ForEachVersion has found it.
   Status ReadAgain(uint64_t offset, uint64_t bytes, mvccpb::KeyValue* kv) const;
   Status ForEachLease(const std::function<Status(const pb::Lease&)>& visit) const;

@@ -69,42 +69,60 @@ uint64_t AuthRevisionOf(const Accounts& accounts) {
   return std::max<uint64_t>(accounts.revision, accounts.users.size() + accounts.roles.size() + 1);
 }
 
-StatusOr<store::SnapshotHeader> HeaderOf(const Database& database) {
-  const Database::Facts& facts = database.facts();
-  store::SnapshotHeader header;
-  header.id = 1;
-  store::AppliedRecord& applied = header.applied;
-  applied = facts.own_applied.value_or(store::AppliedRecord());
-  applied.revision = facts.revision;
-  applied.compact_revision = facts.compact_revision;
-  applied.compacted_to = facts.compact_revision;
-  applied.layout = store::ValueLayout::kInline;
-  if (database.is_own()) {
-    header.cluster = facts.own_cluster;
-    RAFTKV_RETURN_IF_ERROR(database.bolt().ForEach(kOwnBucket, [&](const BoltReader::Record& own) {
-      if (own.key != store::ConfigKey()) return Status::Ok();
-      RAFTKV_ASSIGN_OR_RETURN(header.membership, store::DecodeConfigRecord(own.value));
-      return Status::Ok();
-    }));
-    return header;
-  }
-  RAFTKV_ASSIGN_OR_RETURN(const Accounts accounts, ReadAccounts(database));
-  applied.position = store::kRestoredPosition;
-  // The changes of the compact revision may all be gone.
-  applied.bumped_to = facts.revision == facts.compact_revision ? facts.revision : 0;
-  applied.leases = facts.leases;
-  applied.leases_granted = std::max(applied.leases_granted, facts.leases);
-  applied.auth_revision = AuthRevisionOf(accounts);
-  applied.awaits_raise = false;
-  return header;
-}
-
 // Returns whether a record of kOwnBucket still holds after etcd has had the file. Times don't,
 // because nothing says when etcd made its revisions, or whether it made any.
 bool OutlastsEtcd(std::string_view key) {
   const store::RecordKind* const kind = store::FindRecordKind(key);
   return kind == nullptr || (kind->on_restore == store::OnRestore::kKeep &&
                              kind->letter != store::kLeaseKind && kind->letter != store::kTimeKind);
+}
+
+Status VisitAccounts(const Database& database, const RecordVisitor& visit) {
+  RAFTKV_ASSIGN_OR_RETURN(const Accounts accounts, ReadAccounts(database));
+  const auto add = [&](const std::string& key, const google::protobuf::MessageLite& message) {
+    return visit(key, store::EncodeAuthRecord(key, message));
+  };
+  rights::Head head;
+  head.set_enabled(accounts.is_enabled);
+  head.set_revision(AuthRevisionOf(accounts));
+  // It must be the same on all members that restore this file.
+  if (accounts.is_enabled) head.set_token_key(database.facts().secret);
+  if (head.revision() > 1) RAFTKV_RETURN_IF_ERROR(add(store::AuthKey(), head));
+  for (const auto& [name, role] : accounts.roles) {
+    RAFTKV_RETURN_IF_ERROR(add(store::RoleKey(name), role));
+  }
+  uint64_t credential = 1;
+  for (auto [name, user] : accounts.users) {
+    user.set_credential(++credential);
+    RAFTKV_RETURN_IF_ERROR(add(store::UserKey(name), user));
+  }
+  return Status::Ok();
+}
+
+Status VisitOwnRecords(const Database& database, const RecordVisitor& visit) {
+  if (!database.facts().own_applied) return Status::Ok();
+  return database.bolt().ForEach(kOwnBucket, [&](const BoltReader::Record& own) {
+    const char kind = own.key.front();
+    if (kind <= store::kAppliedKind || IsInKeyBucket(kind)) return Status::Ok();
+    if (!database.is_own() && !OutlastsEtcd(own.key)) return Status::Ok();
+    // The compaction counts as finished, so nothing would remove these later.
+    if (own.key > store::CalendarKey() &&
+        own.key < store::TimesKey(database.facts().compact_revision)) {
+      return Status::Ok();
+    }
+    return visit(own.key, own.value);
+  });
+}
+
+Status VisitLeases(const Database& database, const RecordVisitor& visit) {
+  return database.ForEachLease([&](const pb::Lease& found) {
+    const int64_t ttl_s = std::min(found.ttl(), store::kLeaseTtlMaxS);
+    const store::Lease lease{found.id(), ttl_s,
+                             std::clamp<int64_t>(found.remaining_ttl(), 0, ttl_s),
+                             store::kRestoredPosition.index};
+    const std::string key = store::LeaseKey(lease.id);
+    return visit(key, store::EncodeLeaseRecord(key, lease));
+  });
 }
 
 // etcd has the history in the order of revisions, and raftkv in the order of keys. So this sorts
@@ -123,11 +141,12 @@ class Importer {
     RAFTKV_RETURN_IF_ERROR(out.Begin(header));
     RAFTKV_RETURN_IF_ERROR(
         out.Add(store::AppliedKey(), store::EncodeAppliedRecord(header.applied)));
-    RAFTKV_RETURN_IF_ERROR(AddOwnRecords());
-    if (!database_->is_own()) {
-      RAFTKV_RETURN_IF_ERROR(AddAccounts());
-      RAFTKV_RETURN_IF_ERROR(AddLeases());
-    }
+    const auto keep = [this](std::string_view key, std::string_view record) {
+      if (key.front() > store::kDataKind) return others_.Add(std::string(key), std::string(record));
+      before_versions_.emplace(key, record);
+      return Status::Ok();
+    };
+    RAFTKV_RETURN_IF_ERROR(ForEachUnversionedRecord(*database_, keep));
     RAFTKV_RETURN_IF_ERROR(SortPlaces());
     for (const auto& [key, record] : before_versions_) RAFTKV_RETURN_IF_ERROR(out.Add(key, record));
     RAFTKV_RETURN_IF_ERROR(WriteVersions(&out));
@@ -147,56 +166,6 @@ class Importer {
     store::Revision revision;
     store::DataRecord record;  // without the value
   };
-
-  Status AddAccounts() {
-    RAFTKV_ASSIGN_OR_RETURN(const Accounts accounts, ReadAccounts(*database_));
-    const auto add = [this](const std::string& key, const google::protobuf::MessageLite& message) {
-      return others_.Add(key, store::EncodeAuthRecord(key, message));
-    };
-    rights::Head head;
-    head.set_enabled(accounts.is_enabled);
-    head.set_revision(AuthRevisionOf(accounts));
-    // It must be the same on all members that restore this file.
-    if (accounts.is_enabled) head.set_token_key(database_->facts().secret);
-    if (head.revision() > 1) RAFTKV_RETURN_IF_ERROR(add(store::AuthKey(), head));
-    for (const auto& [name, role] : accounts.roles) {
-      RAFTKV_RETURN_IF_ERROR(add(store::RoleKey(name), role));
-    }
-    uint64_t credential = 1;
-    for (auto [name, user] : accounts.users) {
-      user.set_credential(++credential);
-      RAFTKV_RETURN_IF_ERROR(add(store::UserKey(name), user));
-    }
-    return Status::Ok();
-  }
-
-  Status AddOwnRecords() {
-    if (!database_->facts().own_applied) return Status::Ok();
-    return database_->bolt().ForEach(kOwnBucket, [this](const BoltReader::Record& own) {
-      const char kind = own.key.front();
-      if (kind <= store::kAppliedKind || IsInKeyBucket(kind)) return Status::Ok();
-      if (!database_->is_own() && !OutlastsEtcd(own.key)) return Status::Ok();
-      // The compaction counts as finished, so nothing would remove these later.
-      if (own.key > store::CalendarKey() &&
-          own.key < store::TimesKey(database_->facts().compact_revision)) {
-        return Status::Ok();
-      }
-      if (kind > store::kDataKind) return others_.Add(std::string(own.key), std::string(own.value));
-      before_versions_.emplace(own.key, own.value);
-      return Status::Ok();
-    });
-  }
-
-  Status AddLeases() {
-    return database_->ForEachLease([this](const pb::Lease& found) {
-      const int64_t ttl_s = std::min(found.ttl(), store::kLeaseTtlMaxS);
-      const store::Lease lease{found.id(), ttl_s,
-                               std::clamp<int64_t>(found.remaining_ttl(), 0, ttl_s),
-                               store::kRestoredPosition.index};
-      const std::string key = store::LeaseKey(lease.id);
-      return others_.Add(key, store::EncodeLeaseRecord(key, lease));
-    });
-  }
 
   Status SortPlaces() {
     progress_->Begin("sorting the keys", database_->facts().versions);
@@ -300,6 +269,43 @@ Status NameTheFile(const Database& database, const Status& status) {
 }
 
 }  // namespace
+
+StatusOr<store::SnapshotHeader> HeaderOf(const Database& database) {
+  const Database::Facts& facts = database.facts();
+  store::SnapshotHeader header;
+  header.id = 1;
+  store::AppliedRecord& applied = header.applied;
+  applied = facts.own_applied.value_or(store::AppliedRecord());
+  applied.revision = facts.revision;
+  applied.compact_revision = facts.compact_revision;
+  applied.compacted_to = facts.compact_revision;
+  applied.layout = store::ValueLayout::kInline;
+  if (database.is_own()) {
+    header.cluster = facts.own_cluster;
+    RAFTKV_RETURN_IF_ERROR(database.bolt().ForEach(kOwnBucket, [&](const BoltReader::Record& own) {
+      if (own.key != store::ConfigKey()) return Status::Ok();
+      RAFTKV_ASSIGN_OR_RETURN(header.membership, store::DecodeConfigRecord(own.value));
+      return Status::Ok();
+    }));
+    return header;
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const Accounts accounts, ReadAccounts(database));
+  applied.position = store::kRestoredPosition;
+  // The changes of the compact revision may all be gone.
+  applied.bumped_to = facts.revision == facts.compact_revision ? facts.revision : 0;
+  applied.leases = facts.leases;
+  applied.leases_granted = std::max(applied.leases_granted, facts.leases);
+  applied.auth_revision = AuthRevisionOf(accounts);
+  applied.awaits_raise = false;
+  return header;
+}
+
+Status ForEachUnversionedRecord(const Database& database, const RecordVisitor& visit) {
+  RAFTKV_RETURN_IF_ERROR(VisitOwnRecords(database, visit));
+  if (database.is_own()) return Status::Ok();
+  RAFTKV_RETURN_IF_ERROR(VisitAccounts(database, visit));
+  return VisitLeases(database, visit);
+}
 
 StatusOr<store::SnapshotFileInfo> ReadInto(const Database& database, store::SnapshotSink* sink,
                                            Progress* progress) {

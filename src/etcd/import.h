@@ -27,4 +27,11 @@ StatusOr<store::SnapshotFileInfo> Import(const Database& database,
 StatusOr<store::SnapshotFileInfo> Examine(const Database& database, const std::string& scratch,
                                           Progress* progress);
 
+// Returns the header of the state that Import makes.
+StatusOr<store::SnapshotHeader> HeaderOf(const Database& database);
+
+// Visits those of its records that don't follow from the header or the history, in no order.
+using RecordVisitor = std::function<Status(std::string_view key, std::string_view record)>;
+Status ForEachUnversionedRecord(const Database& database, const RecordVisitor& visit);
+
 }  // namespace raftkv::etcd

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 
 namespace raftkv::etcd {
@@ -30,7 +31,7 @@ StatusOr<std::unique_ptr<InputFile>> InputFile::Open(const std::string& path,
 InputFile::~InputFile() { close(fd_); }
 
 Status InputFile::Read(uint64_t offset, uint64_t size, std::string* bytes) const {
-  if (offset > size_ || size > size_ - offset) {
+  if (!reads_zeros_ && (offset > size_ || size > size_ - offset)) {
     return Damaged("it is cut off after " + std::to_string(size_) + " bytes");
   }
   bytes->resize(size);
@@ -38,6 +39,13 @@ Status InputFile::Read(uint64_t offset, uint64_t size, std::string* bytes) const
     const ssize_t got =
         pread(fd_, bytes->data() + done, size - done, static_cast<off_t>(offset + done));
     if (got < 0 && errno == EINTR) continue;
+    if (reads_zeros_ && (got == 0 || (got < 0 && (errno == EIO || errno == EBADMSG)))) {
+      constexpr uint64_t kPageBytes = 4096;
+      const uint64_t zeros = std::min(size - done, kPageBytes - (offset + done) % kPageBytes);
+      bytes->replace(done, zeros, zeros, '\0');
+      done += zeros;
+      continue;
+    }
     if (got < 0) return SystemError("read " + name_);
     if (got == 0) return {Code::kIoError, name_ + " has shrunk while it was read"};
     done += static_cast<uint64_t>(got);

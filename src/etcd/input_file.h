@@ -25,6 +25,8 @@ class InputFile {
 
   // Replaces `bytes`. Returns kCorruption if the file ends before.
   Status Read(uint64_t offset, uint64_t size, std::string* bytes) const;
+  // Makes Read return zeros for sectors that the disk can't read, and beyond the end of the file.
+  void ReadDamageAsZeros() { reads_zeros_ = true; }
   // Takes a shared lock, until the file is closed. Returns false if a writer holds the lock.
   bool LockAgainstWriter() const;
 
@@ -38,6 +40,7 @@ class InputFile {
   const std::string name_;
   uint64_t size_ = 0;
   int64_t modified_s_ = 0;
+  bool reads_zeros_ = false;
 };
 
 }  // namespace raftkv::etcd

@@ -1,8 +1,7 @@
 #include "etcd/log_reader.h"
 
 #include <algorithm>
-#include <charconv>
-#include <filesystem>
+
 #include <map>
 #include <optional>
 #include <utility>
@@ -10,45 +9,14 @@
 #include "common/coding.h"
 #include "common/crc32c.h"
 #include "etcd/input_file.h"
+#include "etcd/log_files.h"
 
 namespace raftkv::etcd {
 namespace {
 
-constexpr uint64_t kWordBytes = 8;
-constexpr uint64_t kSectorBytes = 512;
-// etcd allocates this much for each file. Only the write that fills it makes it longer.
-constexpr uint64_t kSegmentBytes = 64'000'000;
-constexpr uint64_t kWalRecordBytesMax = 128 << 20;
 // After a crash, the database is normally a tenth of a second behind the log.
 constexpr uint64_t kKeptBytesMax = 256 << 20;
 constexpr uint64_t kEntryOverheadBytes = 128;
-
-bool IsZeros(std::string_view bytes) {
-  return bytes.find_first_not_of('\0') == std::string_view::npos;
-}
-
-// Returns the paths of the files SEQUENCE-INDEX.wal by their sequence number.
-StatusOr<std::map<uint64_t, std::string>> FindSegments(const std::string& directory) {
-  constexpr size_t kDigits = 16;
-  std::map<uint64_t, std::string> files;
-  std::error_code error;
-  for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
-    const std::string name = entry.path().filename();
-    uint64_t sequence = 0;
-    if (name.size() == 2 * kDigits + 5 && name.ends_with(".wal") &&
-        std::from_chars(name.data(), name.data() + kDigits, sequence, 16).ptr == &name[kDigits]) {
-      files[sequence] = entry.path();
-    }
-  }
-  if (error && error != std::errc::no_such_file_or_directory) {
-    return Status(Code::kIoError, "can't read " + directory + ": " + error.message());
-  }
-  if (files.empty()) return Status(Code::kNotFound, "there is no log of etcd in " + directory);
-  if (files.rbegin()->first - files.begin()->first + 1 != files.size()) {
-    return Status(Code::kCorruption, "a file of etcd's log is missing in " + directory);
-  }
-  return files;
-}
 
 // Builds the log from its records.
 class LogBuilder {
@@ -146,22 +114,18 @@ class SegmentReader {
   StatusOr<bool> Read(const InputFile& file, bool is_last) {
     for (uint64_t offset = 0; offset < file.size();) {
       RAFTKV_RETURN_IF_ERROR(file.Read(offset, kWordBytes, &bytes_));
-      std::string_view view = bytes_;
-      uint64_t word = 0;
-      ConsumeLittleEndian64(&view, &word);
-      if (word == 0) {
+      const auto [size, padding] = DecodeFrame(bytes_);
+      if (IsZeros(bytes_)) {
         RAFTKV_RETURN_IF_ERROR(CheckRestIsEmpty(file, offset, offset));
         return false;
       }
-      const uint64_t size = word & ((uint64_t{1} << 56) - 1);
-      const uint64_t padding = word >> 63 == 0 ? 0 : (word >> 56) & 7;
       const uint64_t begin = offset + kWordBytes;
       const uint64_t end = begin + size + padding;
       if (size > kWalRecordBytesMax) return BadRecordAt(file, offset);
       if (end > file.size() && is_last && file.size() >= kSegmentBytes) return true;
       RAFTKV_RETURN_IF_ERROR(file.Read(begin, size + padding, &bytes_));
       if (!ParseRecord(size)) {
-        if (!is_last || !HasEmptySector(begin)) return BadRecordAt(file, offset);
+        if (!is_last || !HasEmptySector(bytes_, begin)) return BadRecordAt(file, offset);
         RAFTKV_RETURN_IF_ERROR(CheckRestIsEmpty(file, end, offset));
         return true;
       }
@@ -189,17 +153,6 @@ class SegmentReader {
     return crc_ == record_.crc();
   }
 
-  // A write that a crash has cut off leaves sectors as they were allocated.
-  bool HasEmptySector(uint64_t offset) const {
-    for (std::string_view rest = bytes_; !rest.empty();) {
-      const std::string_view part = rest.substr(0, kSectorBytes - offset % kSectorBytes);
-      if (IsZeros(part)) return true;
-      rest.remove_prefix(part.size());
-      offset += part.size();
-    }
-    return false;
-  }
-
   // Records after a hole may have been acknowledged, so such a hole is not taken for the end.
   Status CheckRestIsEmpty(const InputFile& file, uint64_t offset, uint64_t record_offset) {
     constexpr uint64_t kPieceBytes = 1 << 20;
@@ -222,6 +175,10 @@ class SegmentReader {
 
 StatusOr<Log> ReadLog(const std::string& directory, Index after, Progress* progress) {
   RAFTKV_ASSIGN_OR_RETURN(const auto segments, FindSegments(directory));
+  if (segments.rbegin()->first - segments.begin()->first + 1 != segments.size()) {
+    return Status(Code::kCorruption, "a file of etcd's log is missing in " + directory);
+  }
+
   progress->Begin("reading the log", segments.size() * kSegmentBytes);
   LogBuilder builder(after);
   SegmentReader reader(&builder, progress);

@@ -17,35 +17,6 @@ namespace {
 using store::CommandType;
 using Header = pb::RequestHead::Header;
 
-// With its default timeouts, etcd grants no shorter lease.
-constexpr int64_t kEtcdTtlMinS = 2;
-
-// Returns the change of users or roles that a request makes, without any password.
-std::optional<rights::Change> RightsChangeOf(const pb::Request& request) {
-  rights::Change change;
-  if (request.has_auth_enable()) change.set_enable("key");
-  if (request.has_auth_disable()) change.set_disable(true);
-  if (request.has_user_add()) change.mutable_user_add()->set_name(request.user_add().name());
-  if (request.has_user_delete()) *change.mutable_user_delete() = request.user_delete();
-  if (request.has_user_change_password()) {
-    change.mutable_user_change_password()->set_name(request.user_change_password().name());
-  }
-  if (request.has_user_grant_role()) *change.mutable_user_grant_role() = request.user_grant_role();
-  if (request.has_user_revoke_role()) {
-    *change.mutable_user_revoke_role() = request.user_revoke_role();
-  }
-  if (request.has_role_add()) *change.mutable_role_add() = request.role_add();
-  if (request.has_role_delete()) *change.mutable_role_delete() = request.role_delete();
-  if (request.has_role_grant_permission()) {
-    *change.mutable_role_grant_permission() = request.role_grant_permission();
-  }
-  if (request.has_role_revoke_permission()) {
-    *change.mutable_role_revoke_permission() = request.role_revoke_permission();
-  }
-  if (change.change_case() == rights::Change::CHANGE_NOT_SET) return std::nullopt;
-  return change;
-}
-
 bool ChangesAlarms(const pb::Entry& entry) {
   pb::Request request;
   return entry.type() == pb::Entry::REQUEST && request.ParseFromString(entry.data()) &&
@@ -175,6 +146,31 @@ class TailReplay {
 };
 
 }  // namespace
+
+std::optional<rights::Change> RightsChangeOf(const pb::Request& request) {
+  rights::Change change;
+  if (request.has_auth_enable()) change.set_enable("key");
+  if (request.has_auth_disable()) change.set_disable(true);
+  if (request.has_user_add()) change.mutable_user_add()->set_name(request.user_add().name());
+  if (request.has_user_delete()) *change.mutable_user_delete() = request.user_delete();
+  if (request.has_user_change_password()) {
+    change.mutable_user_change_password()->set_name(request.user_change_password().name());
+  }
+  if (request.has_user_grant_role()) *change.mutable_user_grant_role() = request.user_grant_role();
+  if (request.has_user_revoke_role()) {
+    *change.mutable_user_revoke_role() = request.user_revoke_role();
+  }
+  if (request.has_role_add()) *change.mutable_role_add() = request.role_add();
+  if (request.has_role_delete()) *change.mutable_role_delete() = request.role_delete();
+  if (request.has_role_grant_permission()) {
+    *change.mutable_role_grant_permission() = request.role_grant_permission();
+  }
+  if (request.has_role_revoke_permission()) {
+    *change.mutable_role_revoke_permission() = request.role_revoke_permission();
+  }
+  if (change.change_case() == rights::Change::CHANGE_NOT_SET) return std::nullopt;
+  return change;
+}
 
 Status ReplayTail(const DataDirectory& directory, store::KvStore* state, Progress* progress) {
   RAFTKV_ASSIGN_OR_RETURN(const Accounts accounts, ReadAccounts(*directory.database));

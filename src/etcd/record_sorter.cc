@@ -69,14 +69,17 @@ Status RecordSorter::ForEach(const Visitor& visit) {
     for (const auto& [key, value] : held_) RAFTKV_RETURN_IF_ERROR(visit(key, value));
     return Status::Ok();
   }
-  const std::string what = "sorting records in " + path_;
-  RAFTKV_RETURN_IF_ERROR(Spill());
-  RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(db_->Flush({}), what));
-  const auto it = store::OpenIterator(db_.get(), db_->DefaultColumnFamily());
+  RAFTKV_ASSIGN_OR_RETURN(const auto it, NewIterator());
   for (it->SeekToFirst(); it->Valid(); it->Next()) {
     RAFTKV_RETURN_IF_ERROR(visit(it->key().ToStringView(), it->value().ToStringView()));
   }
-  return store::FromRocksDb(it->status(), what);
+  return store::FromRocksDb(it->status(), "sorting records in " + path_);
+}
+
+StatusOr<std::unique_ptr<rocksdb::Iterator>> RecordSorter::NewIterator() {
+  RAFTKV_RETURN_IF_ERROR(Spill());
+  RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(db_->Flush({}), "sorting records in " + path_));
+  return store::OpenIterator(db_.get(), db_->DefaultColumnFamily());
 }
 
 }  // namespace raftkv::etcd

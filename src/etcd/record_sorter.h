@@ -31,6 +31,8 @@ class RecordSorter {
   Status Add(std::string key, std::string value);
   // Visits all records in ascending order.
   Status ForEach(const Visitor& visit);
+  // Returns an iterator over the records, which must not outlive this object.
+  StatusOr<std::unique_ptr<rocksdb::Iterator>> NewIterator();
 
  private:
   Status Spill();
