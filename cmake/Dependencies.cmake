@@ -25,6 +25,7 @@ find_package(CURL 7.88 REQUIRED)
 find_package(pugixml CONFIG REQUIRED)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd)
+pkg_check_modules(LZ4 REQUIRED IMPORTED_TARGET liblz4)
 
 # The programs under load allocate with jemalloc: glibc's allocator gives memory back and asks for
 # it again all the time where threads free what others allocated (docs/internals/architecture.md). Sanitizers

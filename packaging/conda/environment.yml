@@ -30,6 +30,7 @@ dependencies:
   - xxhash
   - yaml-cpp
   - zlib
+  - lz4-c
   - zstd
   - benchmark
   - gmock

@@ -9,6 +9,7 @@
 #include "common/sealed_record.h"
 #include "store/engine/engine.h"
 #include "store/files/engine_files.h"
+#include "wal/fence_owner.h"
 
 namespace raftkv::wal {
 namespace {
@@ -230,6 +231,15 @@ Status Fence::Note(LogPosition last) {
   RAFTKV_RETURN_IF_ERROR(WriteAt(kNoteOffset, bytes));
   noted_ = last;
   return Status::Ok();
+}
+
+std::pair<ClusterId, NodeId> OwnerOfFence(std::string bytes) {
+  bytes.resize(kNoteOffset);
+  for (const uint64_t offset : {uint64_t{0}, kSlotBytes}) {
+    const auto slot = DecodeSlot(std::string_view(bytes).substr(offset, kRecordBytes));
+    if (slot) return {slot->cluster, slot->node};
+  }
+  return {};
 }
 
 }  // namespace raftkv::wal

@@ -9,8 +9,6 @@
 namespace raftkv::store {
 namespace {
 
-constexpr char kSequenceProperty[] = "raftkv.sequence";
-
 class SequenceNote : public rocksdb::TablePropertiesCollector {
  public:
   explicit SequenceNote(uint64_t sequence) : sequence_(sequence) {}
@@ -55,12 +53,6 @@ rocksdb::Options AddedTableOptions(rocksdb::Env* env, uint64_t sequence) {
   options.table_properties_collector_factories.push_back(
       std::make_shared<SequenceNoteFactory>(sequence));
   return options;
-}
-
-std::optional<uint64_t> SequenceOfAddedTable(const rocksdb::TableProperties& properties) {
-  const auto found = properties.user_collected_properties.find(kSequenceProperty);
-  if (found == properties.user_collected_properties.end()) return std::nullopt;
-  return std::strtoull(found->second.c_str(), nullptr, 10);
 }
 
 }  // namespace raftkv::store

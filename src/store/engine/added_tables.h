@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 
 #include <rocksdb/options.h>
 #include <rocksdb/table_properties.h>
@@ -16,7 +15,7 @@ namespace raftkv::store {
 // kv, and below those of all later ones.
 rocksdb::Options AddedTableOptions(rocksdb::Env* env, uint64_t sequence);
 
-// Returns that number, or nullopt for any other table.
-std::optional<uint64_t> SequenceOfAddedTable(const rocksdb::TableProperties& properties);
+// The name of that property. Its value is a decimal number.
+inline constexpr char kSequenceProperty[] = "raftkv.sequence";
 
 }  // namespace raftkv::store

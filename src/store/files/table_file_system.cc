@@ -6,9 +6,8 @@
 #include <string_view>
 #include <utility>
 
-#include <xxhash.h>
-
 #include "common/coding.h"
+#include "store/files/table_format.h"
 
 namespace raftkv::store {
 namespace {
@@ -20,34 +19,8 @@ using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 using rocksdb::Slice;
 
-// The footer, since format version 1 (RocksDB's table/format.h):
-//
-//   0 u8 type of the checksums   1 varints: offset and size of the block that lists the meta
-//   blocks, offset and size of the index, zeros   41 u32 format version   45 u64 magic number
-constexpr uint64_t kFooterBytes = 53;
-constexpr uint64_t kFooterHandles = 1;
-constexpr uint64_t kFooterVersion = 41;
-constexpr uint64_t kTableMagic = 0x88e241b785f4cff7;
-// What TableOptions (engine_options.cc) asks for.
-constexpr uint32_t kTableFormatVersion = 5;
-constexpr uint8_t kXxh3 = 4;
-// Behind each block: u8 compression type, u32 checksum of both.
-constexpr uint64_t kBlockTrailerBytes = 5;
-// Behind the records of a block of meta blocks: u32 for each restart, u32 their number.
-constexpr uint64_t kRestartBytes = 4;
-constexpr char kPropertiesName[] = "rocksdb.properties";
-
 // What is read at once. The properties are written last but for two blocks of some hundred bytes.
 constexpr uint64_t kTailBytes = 8 << 10;
-
-struct BlockHandle {
-  uint64_t offset = 0;
-  uint64_t size = 0;
-};
-
-bool ConsumeHandle(std::string_view* in, BlockHandle* handle) {
-  return ConsumeVarint(in, &handle->offset) && ConsumeVarint(in, &handle->size);
-}
 
 // As they are written: every bit of the footer is looked at.
 std::string FooterHandles(const BlockHandle& meta, const BlockHandle& index) {
@@ -57,11 +30,6 @@ std::string FooterHandles(const BlockHandle& meta, const BlockHandle& index) {
   }
   bytes.resize(kFooterVersion - kFooterHandles, '\0');
   return bytes;
-}
-
-// RocksDB's kXXH3: the low half of the hash, and the last byte, the compression type, on top.
-uint32_t Checksum(std::string_view block, uint8_t compression) {
-  return static_cast<uint32_t>(XXH3_64bits(block.data(), block.size())) ^ compression * 0x6b9083d9u;
 }
 
 class TableTail {
@@ -138,7 +106,7 @@ class TableTail {
     ConsumeByte(&trailer, &compression);
     ConsumeLittleEndian32(&trailer, &stored);
     out->resize(handle.size);
-    if (Checksum(*out, compression) == stored) return IOStatus::OK();
+    if (BlockChecksum(*out, compression) == stored) return IOStatus::OK();
     return Damaged("the checksum of " + name + " at offset " + std::to_string(handle.offset) +
                    " does not match");
   }

@@ -31,7 +31,7 @@ struct RecordKind {
   OnRestore on_restore = OnRestore::kKeep;
   // Whether the reader of a snapshot or backup calls `check`. It always checks the checksum.
   bool decoded_in_snapshots = true;
-  // Whether salvage takes an intact record when other records of the state are lost. If not, it
+  // Whether salvage takes an intact record when other records of its kind are lost. If not, it
   // leaves the kind out, unless it has its own code for it.
   bool salvaged_alone = true;
   // The field of the applied record that counts these records, if there is one.

@@ -2,7 +2,6 @@
 raftkv_library(raftkv_dump
   SOURCES
     verify/auth_check.cc
-    salvage/blob_references.cc
     child.cc
     commands/change_search.cc
     commands/changes_command.cc
@@ -40,11 +39,6 @@ raftkv_library(raftkv_dump
     commands/replay_command.cc
     report.cc
     commands/salvage_command.cc
-    salvage/salvage_database.cc
-    salvage/salvage_log.cc
-    salvage/salvage_rights.cc
-    salvage/salvage_state.cc
-    salvage/salvage_tables.cc
     read/input.cc
     commands/events_command.cc
     usage/usage_picture.cc
@@ -72,8 +66,37 @@ raftkv_library(raftkv_dump
     read/history_reader.cc
     rebuild/timeline.cc
     read/time_of_day.cc
+    remains/chunked_file.cc
+    remains/damaged_blobs.cc
+    remains/damaged_manifest.cc
+    remains/damaged_table.cc
+    remains/etcd_entries.cc
+    remains/etcd_remains.cc
+    remains/key_spans.cc
+    remains/log_remains.cc
+    remains/node_log.cc
+    remains/node_remains.cc
+    remains/snapshot_remains.cc
+    remains/state_remains.cc
+    remains/table_block.cc
+    remains/table_remains.cc
+    salvage/applied_guess.cc
+    salvage/copies.cc
+    salvage/doubtful_replay.cc
+    salvage/doubts.cc
+    salvage/draft.cc
+    salvage/log_write.cc
+    salvage/losses.cc
+    salvage/merge_records.cc
+    salvage/merge_rights.cc
+    salvage/merge_versions.cc
+    salvage/revision_gaps.cc
+    salvage/salvage.cc
+    salvage/settle.cc
+    salvage/sources.cc
+    salvage/garbled_keys.cc
   DEPENDS raftkv_ctl raftkv_tools_support raftkv_replay raftkv_datadir
-          nlohmann_json::nlohmann_json CLI11::CLI11)
+          nlohmann_json::nlohmann_json CLI11::CLI11 PkgConfig::LZ4 crypt)
 target_compile_options(raftkv_dump PRIVATE ${RAFTKV_TOOL_CODE})
 
 raftkv_binary(raftkv-dump
@@ -81,6 +104,3 @@ raftkv_binary(raftkv-dump
   DEPENDS raftkv_dump)
 target_compile_options(raftkv-dump PRIVATE ${RAFTKV_TOOL_CODE})
 target_compile_definitions(raftkv-dump PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
-# A class of its own has members of types that are private to the file; g++ warns about that in any
-# other file than the one it compiles.
-set_source_files_properties(salvage/salvage_state.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -407,8 +407,10 @@ std::string ConfigText(const Json& config) {
 
 std::string CommandText(const Json& command) {
   std::string out = OpText(command);
-  out += ", request " + command["request_id"].get<std::string>();
-  out += ", time " + TimeText(command["time_ms"].get<uint64_t>());
+  if (command.contains("request_id")) {
+    out += ", request " + command["request_id"].get<std::string>();
+    out += ", time " + TimeText(command["time_ms"].get<uint64_t>());
+  }
   if (command.contains("session")) {
     out += ", session " + command["session"].get<std::string>() + " sequence " +
            command["sequence"].dump();

@@ -124,7 +124,7 @@ TEST_F(DumpLargeValuesTest, SalvageLeavesOutADamagedValueOnly) {
   DamageNewestValue();
   const Salvaged result = Salvage();
   EXPECT_EQ(result.exit_code, kExitProblems);
-  EXPECT_THAT(result.text, HasSubstr("1 large values are damaged or missing"));
+  EXPECT_THAT(result.text, HasSubstr("key \"big\": its value of revision"));
   EXPECT_EQ(result.keys.size(), 5u) << result.text;
   EXPECT_EQ(result.keys.at("big"), LargeValue(2));
   EXPECT_EQ(result.keys.at("other"), LargeValue(3));

@@ -30,6 +30,13 @@ const Keys& Everything() {
   return *keys;
 }
 
+Entry ByRoot(Entry entry) {
+  const store::Command put = store::DecodeCommand(entry.bytes()).value();
+  entry.payload = std::make_shared<const std::string>(
+      store::EncodeCommand(put.type, 1, {}, put.body, store::Caller{"root"}));
+  return entry;
+}
+
 class DumpSalvageTest : public DumpTest {
  protected:
   struct Result {
@@ -192,10 +199,11 @@ TEST_F(DumpSalvageTest, WithoutAProvenStateWhatIsLeftOfTheKeysIsSaid) {
   EXPECT_EQ(result.salvaged["proven"], false);
   EXPECT_EQ(result.keys, (Keys{{"a", "2"}, {"txn", "yes"}}));
   EXPECT_EQ(result.revision, 7);
-  EXPECT_THAT(result.problems, testing::Contains(HasSubstr(
-                                   "is missing: keys from \"\" to the last may be missing, or show "
-                                   "an older version, or be there though deleted")));
-  EXPECT_THAT(result.problems, testing::Contains(HasSubstr("log entries 5 to 9 are intact")));
+  EXPECT_THAT(result.problems,
+              testing::Contains(HasSubstr("changes of revisions 2 to 4 may be lost: keys from \"\" "
+                                          "to the last may be missing, or show "
+                                          "an older version, or be there though deleted")));
+  EXPECT_THAT(result.text, HasSubstr(R"("family":"kv","state":"missing")"));
 }
 
 TEST_F(DumpSalvageTest, UsersAndRolesAreKeptIfAllAreThere) {
@@ -217,8 +225,8 @@ TEST_F(DumpSalvageTest, UsersAndRolesAreKeptIfAllAreThere) {
   EXPECT_THAT(result.problems, testing::Not(testing::Contains(HasSubstr("users and roles"))));
 }
 
-// Of a lost table nobody knows whether it took rights away.
-TEST_F(DumpSalvageTest, UsersAndRolesAreLeftOutIfSomeMayBeLost) {
+// A lost table may have had more users, but it is older than those that are left.
+TEST_F(DumpSalvageTest, AuthenticationStaysOnIfUsersMayBeLost) {
   MakeNode();
   const std::string older = TableOf("kv");
   node_->Apply(UserEntries(10));
@@ -229,11 +237,35 @@ TEST_F(DumpSalvageTest, UsersAndRolesAreLeftOutIfSomeMayBeLost) {
   fs::remove(older);
   const Result result = Salvage();
   EXPECT_EQ(result.exit_code, kExitProblems);
-  EXPECT_EQ(result.users, 0u);
-  EXPECT_FALSE(result.has_auth);
-  EXPECT_THAT(result.problems,
-              testing::Contains(
-                  HasSubstr("authentication is off in the new directory, so that everybody")));
+  EXPECT_EQ(result.users, 3u);
+  EXPECT_TRUE(result.has_auth);
+  EXPECT_THAT(result.problems, testing::Contains(HasSubstr("Authentication stays on")));
+}
+
+// The older record has the same auth revision, and says that authentication is off.
+TEST_F(DumpSalvageTest, AuthenticationStaysOnIfOnlyItsSwitchIsLost) {
+  MakeNode();
+  for (const Entry& entry : UserEntries(10)) {
+    node_->Append({entry}, {Term(2), NodeId(0xa1), entry.index});
+    node_->FlushKv();
+    node_->Apply({entry});
+    if (node_->kv()->auth()->enabled()) break;
+  }
+  // This fills the first block, so that the switch is in the second.
+  const uint64_t first = node_->kv()->applied().position.index.value() + 1;
+  for (uint64_t index = first; index < first + 30; ++index) {
+    const Entry entry = ByRoot(Put(index, 2, "k" + std::to_string(index), std::string(400, 'v')));
+    node_->Append({entry}, {Term(2), NodeId(0xa1), entry.index});
+    node_->Apply({entry});
+  }
+  node_->FlushAll();
+  const std::string table = TableOf("kv");
+  node_->Cut(first + 29, 2);
+  Crash();
+  FlipByte(table, 10'000, 1);
+  const Result result = Salvage();
+  EXPECT_TRUE(result.has_auth) << result.text;
+  EXPECT_THAT(result.problems, testing::Contains(HasSubstr("Authentication stays on")));
 }
 
 TEST_F(DumpSalvageTest, ALostManifestIsSaidAndTheTablesAreRead) {
@@ -368,7 +400,7 @@ TEST_F(DumpSalvageTest, WhereverTheManifestEndsNothingIsLostUnsaid) {
   EXPECT_GE(unsaid, 1);
 }
 
-TEST_F(DumpSalvageTest, BehindDamageInTheWalNothingIsApplied) {
+TEST_F(DumpSalvageTest, DamageInTheWalCostsOnlyItsEntry) {
   MakeNode();
   const std::string wal = NewestWal();
   const uint64_t before = LogBytes(wal);
@@ -380,11 +412,48 @@ TEST_F(DumpSalvageTest, BehindDamageInTheWalNothingIsApplied) {
   FlipByte(wal, static_cast<off_t>(before + (between - before) / 2), 4);
   const Result result = Salvage();
   EXPECT_EQ(result.exit_code, kExitProblems);
-  EXPECT_EQ(result.keys, Everything());
-  EXPECT_EQ(result.salvaged["index"], 9);
-  EXPECT_THAT(result.problems,
-              testing::Contains(HasSubstr("2 intact records behind it, with log entries 11 to 12, "
-                                          "are not applied")));
+  Keys expected = Everything();
+  for (const char* key : {"k11", "k12"}) expected[key] = "v";
+  EXPECT_EQ(result.keys, expected);
+  EXPECT_EQ(result.salvaged["index"], 12);
+  EXPECT_THAT(result.problems, testing::Contains(HasSubstr("log entries 10 to 10 are lost")));
+}
+
+// The lost write leaves no hole in the indexes.
+TEST_F(DumpSalvageTest, AnEntryThatALostWriteMayHaveReplacedIsNotApplied) {
+  MakeNode();
+  const std::string wal = NewestWal();
+  node_->Append({Put(10, 2, "k10", "never committed")}, {Term(2), NodeId(0xa2), Index(9)});
+  const uint64_t before = LogBytes(wal);
+  raft::AppendTask overwrite;
+  overwrite.truncate_from = Index(10);
+  overwrite.entries = {Put(10, 3, "other", "v")};
+  overwrite.hard_state = HardState{Term(3), NodeId(0xa2), Index(9)};
+  node_->Append(overwrite);
+  node_->Append({Put(11, 3, "k11", "v")}, {Term(3), NodeId(0xa2), Index(11)});
+  Crash();
+  FlipByte(wal, static_cast<off_t>(before + 30), 4);
+  const Result result = Salvage();
+  Keys expected = Everything();
+  expected["k11"] = "v";
+  EXPECT_EQ(result.keys, expected) << result.text;
+  EXPECT_THAT(result.problems, testing::Contains(HasSubstr("log entries 10 to 10 are lost")));
+}
+
+// The lost entries have added the users, and turned authentication on.
+TEST_F(DumpSalvageTest, AWriteThatNamesItsUserShowsThatAuthenticationWasOn) {
+  MakeNode();
+  const std::string wal = NewestWal();
+  const uint64_t before = LogBytes(wal);
+  node_->Append(UserEntries(10), {Term(2), NodeId(0xa2), Index(9)});
+  const Entry entry = ByRoot(Put(19, 2, "k", "v"));
+  node_->Append({entry}, {Term(2), NodeId(0xa2), Index(19)});
+  Crash();
+  FlipByte(wal, static_cast<off_t>(before + 30), 4);
+  const Result result = Salvage();
+  EXPECT_TRUE(result.has_auth) << result.text;
+  EXPECT_TRUE(result.keys.contains("k"));
+  EXPECT_THAT(result.problems, testing::Contains(HasSubstr("root has no password")));
 }
 
 TEST_F(DumpSalvageTest, AWriteThatWasCutOffIsNoLoss) {
@@ -393,6 +462,8 @@ TEST_F(DumpSalvageTest, AWriteThatWasCutOffIsNoLoss) {
   node_->Append({Put(10, 2, "k10", "v")}, {Term(2), NodeId(0xa2), Index(9)});
   Crash();
   fs::resize_file(wal, fs::file_size(wal) - 3);
+  EXPECT_EQ(Salvage().exit_code, kExitProblems) << "only the fence tells that from damage";
+  MakeFence(directory_, {Index(9), Term(2)}, Term(2), NodeId(0xa2));
   const Result result = Salvage();
   EXPECT_EQ(result.exit_code, kExitFine) << result.text;
   EXPECT_EQ(result.keys, Everything());
@@ -439,7 +510,8 @@ TEST_F(DumpSalvageTest, EntriesThatALostTableMayHaveReplacedAreNotApplied) {
   EXPECT_EQ(result.exit_code, kExitProblems) << result.text;
   EXPECT_EQ(result.salvaged["index"], 10);
   EXPECT_EQ(result.keys.count("k11"), 0u);
-  EXPECT_THAT(result.problems, testing::Contains(HasSubstr("a newer log entry 11 may have been")));
+  EXPECT_THAT(result.text, HasSubstr("a newer log entry 11 may have been"));
+  EXPECT_THAT(result.problems, testing::Contains(HasSubstr("entries up to 11 were committed")));
 }
 
 TEST_F(DumpSalvageTest, WhatTheStateHasIsNotMissedInTheLog) {

@@ -41,7 +41,25 @@ void Command::AddInput(Input* input, const std::string& name) {
           "snapshot or the directory of etcd")
       ->required();
   inputs_.push_back(input);
-  if (inputs_.size() > 1) return;
+  if (inputs_.size() == 1) AddBackupChoice();
+}
+
+void Command::AddSalvage() {
+  offers_salvage_ = true;
+  app_->add_flag("--salvage", salvages_,
+                 "Read all that is readable of damaged files, apply the whole log, and list what "
+                 "is missing or in doubt");
+  if (inputs_.size() == 1) AddFillFrom();
+}
+
+void Command::AddFillFrom() {
+  app_->add_option("--fill-from", fill_from_,
+                   "Fill the gaps that damage has left from another member's directory, a snapshot "
+                   "or the continuous backup. May be repeated")
+      ->allow_extra_args(false);
+}
+
+void Command::AddBackupChoice() {
   AddBackupFlags(app_, &backup_.source);
   AddPointOption(app_, "--backup-at", &backup_.target,
                  "Read a continuous backup as of this time or revision (default: its end)");
@@ -53,26 +71,30 @@ void Command::AddAliases() {
 }
 
 void Command::AimBackupAt(const backup::Target& target) {
-  if (backup_.target.time_ms || backup_.target.revision) return;
+  if (backup_.target.time_ms || backup_.target.revision || !fill_from_.empty()) return;
   for (Input* input : inputs_) input->AimBackupAt(target);
 }
 
 Status Command::PrepareInputs() {
   for (std::string* path : directories_) {
     *path = NodeDirectoryIn(*path);
-    if (!NeedsConversion(*path)) continue;
+    if (!NeedsConversion(*path) || (allows_etcd_ && !EtcdDirectoryOf(*path).empty())) continue;
     return InvalidArgument(
         *path + " is not a directory of raftkv; backups and etcd's files are read " +
         "by summary, keys, history, changes, leases, users, sessions, usage, verify, " +
-        "export and diff");
+        "export, diff and salvage");
   }
+  salvages_ = salvages_ || !fill_from_.empty();
+  bool reads_backup = std::ranges::any_of(fill_from_, IsContinuousBackup);
   for (Input* input : inputs_) {
+    if (salvages_) input->UseSalvage(fill_from_);
+    reads_backup = reads_backup || IsContinuousBackup(input->given());
     RAFTKV_RETURN_IF_ERROR(
         input->Prepare(scratch_parent_ != nullptr ? *scratch_parent_ : "", backup_));
   }
   const bool chooses =
       backup_.target.time_ms || backup_.target.revision || backup_.source.has_choice();
-  if (chooses && std::ranges::none_of(inputs_, &Input::is_backup)) {
+  if (chooses && !reads_backup && !inputs_.empty()) {
     return InvalidArgument(
         "--backup-at, --backup-history and --series are for a continuous backup, and " +
         inputs_.front()->given() + " is none");
@@ -80,16 +102,33 @@ Status Command::PrepareInputs() {
   return decode_.Prepare();
 }
 
+std::string Command::AdviceFor(const Status& status) const {
+  return status.code() == Code::kCorruption && !salvages_ ? std::string("; ") + kSalvageAdvice : "";
+}
+
 Status Command::LoadAndRun(Report* report) {
   for (Input* input : inputs_) {
     Status status = input->Load();
     // For a comparison, exit code 1 would mean that the two differ.
-    if (!status.ok() && inputs_.size() > 1) return {Code::kFailedPrecondition, status.message()};
+    if (!status.ok() && inputs_.size() > 1) {
+      return {Code::kFailedPrecondition, status.message() + AdviceFor(status)};
+    }
     if (!status.ok()) return status;
   }
   // Shows that the command is alive wherever no step of it tells more.
   const Progress progress(app_->get_name());
-  return Run(report);
+  // The record of a document comes before its problems, and the last one of a stream counts them.
+  if (shape_ == Shape::kStream) RAFTKV_RETURN_IF_ERROR(ReportSalvage(report));
+  RAFTKV_RETURN_IF_ERROR(Run(report));
+  return shape_ == Shape::kStream ? Status::Ok() : ReportSalvage(report);
+}
+
+Status Command::ReportSalvage(Report* report) const {
+  for (const Input* input : inputs_) {
+    RAFTKV_RETURN_IF_ERROR(
+        input->ReportSalvage(inputs_.size() > 1 ? input->given() + ": " : "", report));
+  }
+  return Status::Ok();
 }
 
 Status Command::FromHexInput(std::string* key) {
@@ -104,14 +143,19 @@ int Command::Execute() {
   if (!format.ok()) return CouldNotRun(format.status().message());
   if (const Status status = PrepareInputs(); !status.ok()) return CouldNotRun(status.message());
   if (const Status status = Prepare(); !status.ok()) return CouldNotRun(status.message());
-  return RunInChild({.format = *format, .shape = shape_, .fd = STDOUT_FILENO},
-                    [this](Report* report) { return RunAndReport(report); });
+  const int code = RunInChild({.format = *format, .shape = shape_, .fd = STDOUT_FILENO},
+                              [this](Report* report) { return RunAndReport(report); });
+  // Of a comparison, this code mostly means that the two differ.
+  if (code == kExitProblems && offers_salvage_ && !salvages_ && inputs_.size() == 1) {
+    std::fprintf(stderr, "raftkv-dump: %s\n", kSalvageAdvice);
+  }
+  return code;
 }
 
 int Command::RunAndReport(Report* report) {
   const Status status = LoadAndRun(report);
   if (status.code() == Code::kCorruption) {
-    report->Problem(status.message());
+    report->Problem(status.message() + (inputs_.size() > 1 ? AdviceFor(status) : ""));
   } else if (!status.ok()) {
     report->Flush();
     return CouldNotRun(status.message());

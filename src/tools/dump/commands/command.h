@@ -59,6 +59,15 @@ class Command {
 
   // Works like AddDirectory, and also takes a backup or etcd's files. `input` is loaded before Run.
   void AddInput(Input* input, const std::string& name = "dir");
+  // Adds --salvage, which makes the inputs tolerate damage. Call it after AddInput.
+  void AddSalvage();
+  void AddFillFrom();
+  // Adds the flags that say how to read a continuous backup. AddInput does that too.
+  void AddBackupChoice();
+  const std::vector<std::string>& fill_from() const { return fill_from_; }
+  const BackupChoice& backup_choice() const { return backup_; }
+  // Lets the argument of AddDirectory be etcd's directory too.
+  void AllowEtcdDirectory() { allows_etcd_ = true; }
   // Converts inputs in `*parent`, if that is not empty once the command line is parsed.
   void ConvertIn(const std::string* parent) { scratch_parent_ = parent; }
 
@@ -83,6 +92,8 @@ class Command {
   virtual Status Run(Report* report) = 0;
 
   Status PrepareInputs();
+  std::string AdviceFor(const Status& status) const;
+  Status ReportSalvage(Report* report) const;
   Status LoadAndRun(Report* report);
   int RunAndReport(Report* report);
 
@@ -92,8 +103,15 @@ class Command {
   std::vector<std::string*> directories_;
   std::vector<Input*> inputs_;
   BackupChoice backup_;
+  bool offers_salvage_ = false;
+  bool salvages_ = false;
+  std::vector<std::string> fill_from_;
+  bool allows_etcd_ = false;
   DecodeFlags decode_;
   const std::string* scratch_parent_ = nullptr;
 };
+
+inline constexpr char kSalvageAdvice[] =
+    "with --salvage, the command reads past damage and lists what is missing";
 
 }  // namespace raftkv::tools::dump

@@ -63,7 +63,8 @@ struct Side {
 Status Unreadable(const Side& side, const Status& status) {
   if (status.code() != Code::kCorruption) return status;
   return Status(Code::kFailedPrecondition, side.path + " can't be compared: " + status.message() +
-                                               " (raftkv-dump verify says more)");
+                                               " (raftkv-dump verify says more); " +
+                                               kSalvageAdvice);
 }
 
 Status Load(Side* side) {
@@ -487,6 +488,7 @@ class DiffCommand : public Command {
                          .example = "raftkv-dump diff data/n1 data/n2"}) {
     AddInput(&input_a_, "a");
     AddInput(&input_b_, "b");
+    AddSalvage();
     ConvertIn(&scratch_parent_);
     app()
         ->add_option("--limit", shown_max_,

@@ -94,6 +94,7 @@ class ExportCommand : public DirectoryCommand {
     options->add_option("--prefix", prefix_, "Only keys that start so");
     options->add_flag("--hex-input", hex_input_, "The prefix is hexadecimal");
     flags_.AddTo(options, /*to_is_required=*/false);
+    AddSalvage();
     ConvertIn(&flags_.scratch_parent());
   }
 
@@ -118,6 +119,7 @@ Status ExportCommand::PrepareOptions() {
   if (!BeginsLikeAnExport(out_)) {
     std::vector<std::string> inputs = input().backup_choice().source.NamedFiles();
     inputs.insert(inputs.end(), {input().given(), flags_.options().snapshot_file});
+    inputs.insert(inputs.end(), fill_from().begin(), fill_from().end());
     RAFTKV_RETURN_IF_ERROR(CheckKeepsInputs("--out", out_, inputs));
   }
   if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&prefix_));
@@ -167,6 +169,7 @@ Status ExportCommand::Write(store::Engine* engine, const store::AppliedRecord& a
 }
 
 Status ExportCommand::WriteTo(NewFile* file, store::Engine* engine, const ExportHeader& header) {
+  end_.complete = !input().has_losses();
   Sink sink(file);
   const bool as_etcdctl = form_ == "etcdctl";
   sink.Write(as_etcdctl ? EtcdctlHeader(header) : EncodeExportHeader(header));

@@ -69,6 +69,7 @@ class HistoryCommand : public DirectoryCommand {
     this->app()->add_flag("--values", values_, "Show the values too");
     AddDecode()->excludes("--values");
     flags_.AddTo(this->app(), /*to_is_required=*/false);
+    AddSalvage();
     ConvertIn(&flags_.scratch_parent());
   }
 

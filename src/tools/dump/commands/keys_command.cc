@@ -119,6 +119,7 @@ class KeysCommand : public DirectoryCommand {
     CLI::Option* const at = AddAtOption(options, &at_)->excludes("--revision");
     at->description(at->get_description() + ". Implies --replay, except with --live");
     AddReplay();
+    AddSalvage();
     AddDecode()->excludes("--values");
   }
 

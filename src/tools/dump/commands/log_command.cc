@@ -2,10 +2,12 @@
 #include <optional>
 
 #include "common/formats/base64.h"
+#include "etcd/log_files.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/read/log_reader.h"
+#include "tools/dump/remains/etcd_entries.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
 
@@ -24,6 +26,7 @@ struct LogOptions {
   bool raw = false;     // show the bytes of records
   const decode::Decoder* decoder = nullptr;
   TimeOfDay times;
+  bool is_etcd = false;
 };
 
 // Reports records as they come and remembers what the next one is held against.
@@ -47,7 +50,7 @@ class LogDumper {
     if (entry.kind == EntryKind::kCommand) {
       command = DescribeCommand(entry.payload,
                                 {options_.values, options_.decoder, &options_.times, record.index});
-    } else if (entry.kind == EntryKind::kConfig) {
+    } else if (entry.kind == EntryKind::kConfig && !options_.is_etcd) {
       command = DescribeConfig(entry.payload);
     }
     if (!command.ok()) {
@@ -55,11 +58,16 @@ class LogDumper {
       Damaged(record, command.status());
       return true;
     }
+    if (options_.is_etcd && command->is_object()) {
+      // etcd's entries don't have these.
+      for (const char* field : {"request_id", "time_ms"}) command->erase(field);
+      if (command->value("caller", "").empty()) command->erase("caller");
+    }
     if (Wanted(record, *command)) {
       ++shown_;
       Print(record, *command);
     }
-    if (entry.term < last_term_) {
+    if (entry.term < last_term_ && !options_.is_etcd) {
       report_->Problem("entry " + Text(record.index.value()) + " has term " +
                        Text(entry.term.value()) + ", lower than term " + Text(last_term_.value()) +
                        " before it");
@@ -68,7 +76,17 @@ class LogDumper {
     return shown_ != options_.limit;
   }
 
-  uint64_t shown() const { return shown_; }
+  void PrintEnd(const LogBounds& bounds) {
+    report_->Print(Text(shown_) + " entries; the log is " +
+                       (bounds.first > bounds.last
+                            ? "empty"
+                            : Text(bounds.first.value()) + " to " + Text(bounds.last.value())),
+                   Json{{"type", "end"},
+                        {"entries", shown_},
+                        {"first", bounds.first.value()},
+                        {"last", bounds.last.value()},
+                        {"problems", report_->problems()}});
+  }
 
  private:
   void Damaged(const LogRecord& record, const Status& why) {
@@ -84,7 +102,12 @@ class LogDumper {
            LineOf(record, command).find(options_.grep) != std::string::npos;
   }
 
-  static std::string LineOf(const LogRecord& record, const Json& command) {
+  // The words of TranslatedEntry.
+  bool HasWords(const wal::EntryView& entry) const {
+    return options_.is_etcd && entry.kind != EntryKind::kCommand && !entry.payload.empty();
+  }
+
+  std::string LineOf(const LogRecord& record, const Json& command) const {
     const wal::EntryView& entry = *record.entry;
     std::string line = "index " + Text(record.index.value()) + " term " + Text(entry.term.value()) +
                        " " + std::string(EntryKindName(entry.kind)) + ", " +
@@ -93,13 +116,15 @@ class LogDumper {
       const bool config = entry.kind == EntryKind::kConfig;
       line += ": " + (config ? ConfigText(command) : CommandText(command));
     }
+    if (HasWords(entry)) line.append(": ").append(entry.payload);
     return line;
   }
 
   void Print(const LogRecord& record, const Json& command) {
     const wal::EntryView& entry = *record.entry;
     // Changes of users contain hashes of passwords, and the key that signs tokens.
-    const bool has_secrets = command.is_object() && command.value("op", "") == "auth";
+    const bool has_secrets =
+        (command.is_object() && command.value("op", "") == "auth") || HasWords(entry);
     const bool shows_bytes = options_.raw && !has_secrets;
     report_->Record(
         [&] { return LineOf(record, command) + (shows_bytes ? "\n  " + Hex(record.raw) : ""); },
@@ -109,11 +134,12 @@ class LogDumper {
                     {"term", entry.term.value()},
                     {"kind", EntryKindName(entry.kind)},
                     {"record_bytes", record.raw.size()},
-                    {"payload_bytes", entry.payload.size()},
+                    {"payload_bytes", options_.is_etcd ? record.raw.size() : entry.payload.size()},
                     {"crc", "ok"}};
           if (!command.is_null()) {
             json[entry.kind == EntryKind::kConfig ? "config" : "command"] = command;
           }
+          if (HasWords(entry)) json["what"] = entry.payload;
           if (shows_bytes) json["raw"] = ToBase64(record.raw);
           return json;
         });
@@ -131,7 +157,7 @@ class LogCommand : public DirectoryCommand {
       : DirectoryCommand(
             app,
             {.name = "log",
-             .description = "The Raft log, entry by entry",
+             .description = "The Raft log, entry by entry; also that of etcd's directory",
              .example = "raftkv-dump log data/n1 --from 10 --kind command --key config/a --values"},
             Live::kAllowed, Needs::kNode) {
     CLI::App* const flags = this->app();
@@ -148,12 +174,14 @@ class LogCommand : public DirectoryCommand {
     flags->add_flag("--raw", options_.raw,
                     "Show the bytes of each record, with header and CRC; not for changes of users, "
                     "which contain secrets");
+    AllowEtcdDirectory();
     AddDecode()->excludes("--values")->excludes("--raw");
   }
 
  private:
   Status PrepareOptions() override;
   Status RunOn(const NodeDirectory& directory, Report* report) override;
+  Status RunWithout(const Status& why, Report* report) override;
 
   LogOptions options_;
   bool hex_input_ = false;
@@ -184,15 +212,48 @@ Status LogCommand::RunOn(const NodeDirectory& directory, Report* report) {
           return dumper.Dump(record);
         }));
   }
-  report->Print(Text(dumper.shown()) + " entries; the log is " +
-                    (bounds.first > bounds.last
-                         ? "empty"
-                         : Text(bounds.first.value()) + " to " + Text(bounds.last.value())),
-                Json{{"type", "end"},
-                     {"entries", dumper.shown()},
-                     {"first", bounds.first.value()},
-                     {"last", bounds.last.value()},
-                     {"problems", report->problems()}});
+  dumper.PrintEnd(bounds);
+  return Status::Ok();
+}
+
+// etcd's entries come in the order in which they were written, including those that were replaced.
+Status LogCommand::RunWithout(const Status& why, Report* report) {
+  const std::string directory = EtcdDirectoryOf(path());
+  if (directory.empty()) return why;
+  options_.is_etcd = true;
+  LogDumper dumper(options_, report);
+  LogBounds bounds{Index(1), Index()};
+  bool wants_more = options_.limit != 0;
+  Progress progress("reading the log", "entries");
+  const auto show = [&](const etcd::pb::WalRecord& record) {
+    etcd::pb::Entry entry;
+    if (record.type() != etcd::pb::WalRecord::ENTRY || !entry.ParseFromString(record.data()))
+      return Status::Ok();
+    progress.Add();
+    const Index index(entry.index());
+    const Index before = std::exchange(bounds.last, index);
+    if (before.none()) bounds.first = index;
+    if (!before.none() && index != before + 1) {
+      const std::string what = index <= before ? "entries " + Text(index) + " to " + Text(before) +
+                                                     " were replaced by those that follow"
+                                               : "entries " + Text(before + 1) + " to " +
+                                                     Text(index - 1) + " are not in the log";
+      report->Print(what, Json{{"type", "note"}, {"what", what}});
+    }
+    if (!wants_more || entry.index() < options_.from ||
+        entry.index() > options_.to.value_or(UINT64_MAX))
+      return Status::Ok();
+    const TranslatedEntry own = TranslateEtcdEntry(entry, /*keeps_passwords=*/false);
+    const EntryKind kind = entry.type() == etcd::pb::Entry::REQUEST ? own.kind : EntryKind::kConfig;
+    wants_more = dumper.Dump({.index = index,
+                              .raw = entry.data(),
+                              .entry = wal::EntryView{Term(entry.term()), kind, own.payload}});
+    return Status::Ok();
+  };
+  RAFTKV_RETURN_IF_ERROR(
+      etcd::ScanDamagedLog(directory + "/member/wal", show,
+                           [report](const std::string& damage) { report->Problem(damage); }));
+  dumper.PrintEnd(bounds);
   return Status::Ok();
 }
 

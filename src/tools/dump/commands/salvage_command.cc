@@ -1,166 +1,179 @@
-// raftkv-dump salvage: what can still be proven of a damaged directory, as the directory of a new
-// cluster's node.
-#include <set>
+// raftkv-dump salvage: all that is readable of damaged files, as a new node's directory or a snapshot.
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
 
-#include "datadir/former_clusters.h"
-#include "store/engine/engine_options.h"
+#include <fmt/core.h>
+
+#include "etcd/export.h"
+
 #include "tools/dump/commands/commands.h"
-#include "tools/dump/read/directory.h"
+
 #include "tools/dump/rebuild/out_directory.h"
-#include "tools/dump/salvage/salvage_state.h"
+#include "tools/dump/rebuild/rebuild.h"
+#include "tools/dump/salvage/salvage.h"
 #include "tools/support/new_cluster.h"
+#include "tools/support/output_file.h"
+#include "tools/support/progress.h"
 #include "tools/support/text.h"
-#include "wal/keys.h"
 
 namespace raftkv::tools::dump {
 namespace {
 
-// Returns the clusters that the member has left by force, if their record is intact.
-std::set<ClusterId> FormerClustersIn(const SalvagedDatabase& database) {
-  std::string record;
-  rocksdb::ColumnFamilyHandle* const meta = database.family(store::kRaftMetaFamily);
-  if (meta == nullptr || !database.db()->Get({}, meta, wal::kFormerClustersKey, &record).ok())
-    return {};
-  const StatusOr<datadir::FormerClusters> former = datadir::DecodeFormerClusters(record);
-  return former.ok() ? former->ids : std::set<ClusterId>();
-}
-
 class SalvageCommand : public Command {
  public:
   explicit SalvageCommand(CLI::App* app)
-      : Command(app, {.name = "salvage",
-                      .description =
-                          "Make a new directory, for a new cluster, of what can be proven intact "
-                          "in a damaged one, and say what is lost. Exit code 1 when anything is. "
-                          "Restore a backup, or let the node join anew, where that is possible",
-                      .example = "raftkv-dump salvage data/n1 --out salvaged "
-                                 "--initial-cluster-token salvaged-1"}) {
-    AddDirectory(&path_);
+      : Command(
+            app,
+            {.name = "salvage",
+             .description =
+                 "Make a directory or a snapshot for a new cluster from all that is readable in "
+                 "damaged files of raftkv or etcd, and list what is missing or in doubt. Exit code "
+                 "1 "
+                 "when anything is. If the cluster still works, let the node join anew instead",
+             .example =
+                 "raftkv-dump salvage data/n1 --out salvaged --initial-cluster-token salvaged-1"}) {
     CLI::App* const options = this->app();
-    options->add_option("--out", out_, "The directory to make")->required();
+    options
+        ->add_option("dir", path_, "The --data-dir of a node or of etcd, or a snapshot of either")
+        ->required();
+    options->add_option("--out", out_, "The directory to make");
+    options->add_option("--out-snapshot", out_snapshot_,
+                        "The snapshot to make, which both etcd and raftkv restore");
+    AddFillFrom();
+    AddBackupChoice();
     AddNewClusterOptions(options, &cluster_);
-    options->add_option("--scratch-dir", scratch_dir_,
-                        "Where to work (default: $TMPDIR or /tmp; on the file system of DIR it "
-                        "needs less space)");
+    options->add_option(
+        "--scratch-dir", scratch_dir_,
+        "Where to work (default: $TMPDIR or /tmp); it needs about twice the size of the data");
   }
 
  private:
-  Status Prepare() override {
-    RAFTKV_RETURN_IF_ERROR(CheckOutDirectory(out_, path_));
-    RAFTKV_ASSIGN_OR_RETURN(restore_, NewClusterOptions(cluster_, out_));
-    RAFTKV_ASSIGN_OR_RETURN(scratch_, ScratchDirectory::Make(scratch_dir_));
-    return Status::Ok();
-  }
-
+  Status Prepare() override;
   Status Run(Report* report) override;
-  // Of the listed tables; of all, where the unlisted ones tell more.
-  Status MakeState(const std::string& db_path, const TableList& tables);
-  void ReportTables(const TableList& tables, Report* report) const;
-  void ReportBlobFiles(const TableList& tables, Report* report) const;
-  void ReportResult(const SalvagedState& state, Report* report) const;
+  // Returns the number of keys.
+  StatusOr<uint64_t> WriteDirectory(Draft* draft) const;
+  Status WriteSnapshot() const;
+  void ReportResult(const Salvaged& salvaged, const store::AppliedRecord& applied, uint64_t keys,
+                    Report* report) const;
+
+  // A snapshot is made from a restored directory, so that it can't pass for a backup of the old cluster.
+  std::string directory() const { return out_.empty() ? scratch_->path() + "/out" : out_; }
 
   std::string path_;
+  std::vector<std::string> paths_;
   std::string out_;
+  std::string out_snapshot_;
   std::string scratch_dir_;
   NewClusterFlags cluster_;
   store::RestoreOptions restore_;
   std::unique_ptr<ScratchDirectory> scratch_;
-  std::unique_ptr<SalvagedDatabase> database_;
-  std::unique_ptr<SalvagedState> state_;
 };
 
-Status SalvageCommand::Run(Report* report) {
-  RAFTKV_RETURN_IF_ERROR(NodeDirectory::CheckNotRunning(path_));
-  const std::string db_path = path_ + "/db";
-  RAFTKV_ASSIGN_OR_RETURN(const TableList tables, ReadTableList(db_path, *scratch_));
-  ReportTables(tables, report);
-  ReportBlobFiles(tables, report);
-  RAFTKV_RETURN_IF_ERROR(MakeState(db_path, tables));
-  for (const ClusterId id : FormerClustersIn(*database_)) restore_.former_clusters.push_back(id);
-  RAFTKV_RETURN_IF_ERROR(MakeNewDirectory(out_, [&]() -> Status {
-    RAFTKV_ASSIGN_OR_RETURN(const auto source, state_->TakeSource());
-    return store::RestoreFrom(source.get(), restore_).status();
-  }));
-  ReportResult(*state_, report);
-  for (const Loss& loss : state_->losses()) report->Problem(loss.what, loss.fields);
-  return NodeDirectory::CheckNotRunning(path_);
+Status SalvageCommand::Prepare() {
+  if (out_.empty() && out_snapshot_.empty())
+    return InvalidArgument("--out is required, or --out-snapshot");
+  std::error_code error;
+  if (std::filesystem::exists(std::filesystem::symlink_status(out_snapshot_, error))) {
+    return InvalidArgument(out_snapshot_ + " exists: --out-snapshot takes a new file");
+  }
+  paths_ = fill_from();
+  paths_.insert(paths_.begin(), path_);
+  for (const std::string& path : paths_) {
+    for (const std::string& out : {out_, out_snapshot_}) {
+      if (!out.empty()) RAFTKV_RETURN_IF_ERROR(CheckOutDirectory(out, NodeDirectoryIn(path)));
+    }
+  }
+  RAFTKV_ASSIGN_OR_RETURN(scratch_, ScratchDirectory::Make(scratch_dir_));
+  RAFTKV_ASSIGN_OR_RETURN(restore_, NewClusterOptions(cluster_, directory()));
+  return Status::Ok();
 }
 
-Status SalvageCommand::MakeState(const std::string& db_path, const TableList& tables) {
-  const auto make = [&](const TableList& from) -> Status {
-    RAFTKV_ASSIGN_OR_RETURN(database_, SalvagedDatabase::Make(db_path, from, *scratch_));
-    RAFTKV_ASSIGN_OR_RETURN(state_, SalvagedState::Make(*database_, from, *scratch_));
+Status SalvageCommand::Run(Report* report) {
+  RAFTKV_ASSIGN_OR_RETURN(
+      const Salvaged salvaged,
+      Salvage({paths_, backup_choice(), scratch_->path(), Purpose::kServing, cluster_.drop_auth}));
+  const store::AppliedRecord applied = salvaged.draft->kv()->applied();
+  restore_.former_clusters = salvaged.former_clusters;
+  RAFTKV_ASSIGN_OR_RETURN(const uint64_t keys, WriteDirectory(salvaged.draft.get()));
+  RAFTKV_RETURN_IF_ERROR(ReportLosses(salvaged.draft->losses.path(), "", report));
+  if (!out_snapshot_.empty()) RAFTKV_RETURN_IF_ERROR(WriteSnapshot());
+  ReportResult(salvaged, applied, keys, report);
+  return Status::Ok();
+}
+
+StatusOr<uint64_t> SalvageCommand::WriteDirectory(Draft* draft) const {
+  Progress progress("writing the new directory", Progress::kBytes);
+  RAFTKV_ASSIGN_OR_RETURN(const auto source, draft->ToSnapshot());
+  source->UseDigest(store::DigestKind::kQuick);
+  uint64_t keys = 0;
+  const auto fill = [&](store::SnapshotSink* sink) -> Status {
+    sink->ExpectDigest(store::DigestKind::kQuick);
+    for (std::string chunk; !sink->has_trailer(); progress.Add(chunk.size())) {
+      RAFTKV_RETURN_IF_ERROR(source->Next(&chunk).status());
+      RAFTKV_RETURN_IF_ERROR(sink->Add(chunk));
+    }
+    keys = sink->check().keys();
     return Status::Ok();
   };
-  if (tables.unlisted.empty()) return make(tables);
-  TableList all = tables;
-  all.DistrustManifest();
-  RAFTKV_ASSIGN_OR_RETURN(database_, SalvagedDatabase::Make(db_path, all, *scratch_));
-  RAFTKV_ASSIGN_OR_RETURN(const Extent extent, ExtentOf(*database_, all));
-  database_.reset();
-  RAFTKV_RETURN_IF_ERROR(make(tables));
-  if (state_->Covers(extent)) return Status::Ok();
-  state_.reset();
-  database_.reset();
-  return make(all);
+  RAFTKV_RETURN_IF_ERROR(MakeNewDirectory(
+      directory(), [&] { return store::RestoreChunks(source->header().applied, restore_, fill); }));
+  return keys;
 }
 
-void SalvageCommand::ReportTables(const TableList& tables, Report* report) const {
-  if (!tables.note.empty()) {
-    report->Print(tables.note, Json{{"type", "note"}, {"what", tables.note}});
-  }
-  for (const SstFile& table : tables.files) {
-    if (table.status.ok()) continue;
-    std::string what = table.bytes > 0 ? "damaged: " + table.status.message() : "missing";
-    if (!tables.Counts(table)) what = "not in use: a crash left it";
-    report->Print(
-        table.name + (table.family.empty() ? "" : " (" + table.family + ")") + ": " + what,
-        Json{{"type", "table"}, {"file", table.name}, {"family", table.family}, {"state", what}});
-  }
+Status SalvageCommand::WriteSnapshot() const {
+  Progress progress("writing the snapshot", Progress::kBytes);
+  RAFTKV_ASSIGN_OR_RETURN(const auto engine,
+                          store::Engine::OpenReadOnly(ScratchEngineOptions(restore_.engine.path)));
+  return WriteOutputFile(out_snapshot_, [&](NewFile* file) {
+    const auto write = [&](std::string_view piece) {
+      progress.Add(piece.size());
+      return file->Write(piece);
+    };
+    return etcd::Export(engine.get(), write, nullptr,
+                        {.has_disk_for = [](uint64_t) { return true; }});
+  });
 }
 
-void SalvageCommand::ReportBlobFiles(const TableList& tables, Report* report) const {
-  for (const BlobFile& file : tables.blob_files) {
-    if (file.status.ok() || (!file.listed && tables.unreliable.empty())) continue;
-    const std::string what =
-        file.bytes > 0 ? "damaged: " + file.status.message() : std::string("missing");
-    report->Print(file.name + ": " + what,
-                  Json{{"type", "blob_file"}, {"file", file.name}, {"state", what}});
+void SalvageCommand::ReportResult(const Salvaged& salvaged, const store::AppliedRecord& applied,
+                                  uint64_t keys, Report* report) const {
+  const std::string cluster = IdText(restore_.identity.cluster.value());
+  const std::string node = IdText(restore_.identity.node.value());
+  const int64_t new_revision = store::RestoredRevision(applied.revision, restore_);
+  std::string text = fmt::format(
+      "{}: {} keys, {} index {} term {}, revision {}, from {}, and {} entries of the log",
+      out_.empty() ? out_snapshot_ : out_, keys, salvaged.is_proven ? "the state as of" : "up to",
+      applied.position.index.value(), applied.position.term.value(), applied.revision,
+      salvaged.base, salvaged.replayed);
+  if (!salvaged.is_proven) text += ": no state that ever was, because of the problems above";
+  if (salvaged.is_proven && report->problems() > 0)
+    text += ". Later writes may be missing, as the problems above say";
+  Json json{{"type", "salvaged"},
+            {"out", out_},
+            {"keys", keys},
+            {"proven", salvaged.is_proven},
+            {"base", salvaged.base},
+            {"index", applied.position.index.value()},
+            {"term", applied.position.term.value()},
+            {"revision", applied.revision},
+            {"replayed", salvaged.replayed},
+            {"cluster_id", cluster},
+            {"node_id", node},
+            {"new_revision", new_revision}};
+  if (!out_snapshot_.empty()) {
+    json["snapshot"] = out_snapshot_;
+    text += fmt::format(
+        "\nthe snapshot is at revision {}; give it to 'etcdutl snapshot restore' or 'raftkvctl "
+        "snapshot restore' on each member",
+        new_revision);
   }
-}
-
-void SalvageCommand::ReportResult(const SalvagedState& state, Report* report) const {
-  const store::AppliedRecord& applied = state.applied();
-  report->Record(
-      [&] {
-        std::string text = out_ + ": " + std::to_string(state.keys()) + " keys, ";
-        if (state.proven()) {
-          text += "the state as of index " + std::to_string(applied.position.index.value()) +
-                  " term " + std::to_string(applied.position.term.value()) + ", revision " +
-                  std::to_string(applied.revision) + ", from " + state.BaseText() + ", and " +
-                  std::to_string(state.replayed()) + " entries of the log";
-        } else {
-          text += "of " + state.BaseText() + ", up to revision " +
-                  std::to_string(applied.revision) + ": no state that ever was";
-        }
-        return text + "\nnode " + IdText(restore_.identity.node.value()) + " of the new cluster " +
-               IdText(restore_.identity.cluster.value()) + ", which " +
-               WhereItGoesOn(applied.revision, restore_) + "\n" + HowToStart(cluster_, out_);
-      },
-      [&] {
-        return Json{{"type", "salvaged"},
-                    {"out", out_},
-                    {"keys", state.keys()},
-                    {"proven", state.proven()},
-                    {"base", state.BaseText()},
-                    {"index", applied.position.index.value()},
-                    {"term", applied.position.term.value()},
-                    {"revision", applied.revision},
-                    {"replayed", state.replayed()},
-                    {"cluster_id", IdText(restore_.identity.cluster.value())},
-                    {"node_id", IdText(restore_.identity.node.value())},
-                    {"new_revision", store::RestoredRevision(applied.revision, restore_)}};
-      });
+  if (!out_.empty()) {
+    text += fmt::format("\nnode {} of the new cluster {}, which {}\n{}", node, cluster,
+                        WhereItGoesOn(applied.revision, restore_), HowToStart(cluster_, out_));
+  }
+  report->Print(text, json);
 }
 
 }  // namespace

@@ -10,7 +10,8 @@
 #include "common/formats/moment.h"
 #include "datadir/open.h"
 #include "tools/dump/rebuild/rebuild.h"
-#include "tools/support/new_cluster.h"
+
+#include "tools/dump/read/input.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -54,12 +55,17 @@ CLI::Option* AddPointOption(CLI::App* app, const std::string& name, backup::Targ
 }
 
 StatusOr<Json> ConvertBackup(const BackupChoice& choice, const std::string& out) {
-  RAFTKV_ASSIGN_OR_RETURN(
-      store::RestoreOptions options,
-      NewClusterOptions({.name = "file", .bump_revision = 0, .mark_compacted = false}, out));
-  options.engine = ScratchEngineOptions(options.engine.path);
+  return ReadBackupState(choice, out,
+                         [&out](const backup::Series&, store::SnapshotSource* snapshot) {
+                           return RestoreForReading(snapshot, out);
+                         });
+}
+
+StatusOr<Json> ReadBackupState(
+    const BackupChoice& choice, const std::string& scratch,
+    const std::function<Status(const backup::Series&, store::SnapshotSource*)>& use) {
   ctl::BackupSourceFlags flags = choice.source;
-  flags.scratch_dir = out;
+  flags.scratch_dir = scratch;
   std::ostringstream warnings;
   const ctl::Output output{nullptr, &warnings, &warnings};
   RAFTKV_ASSIGN_OR_RETURN(const auto source, ctl::BackupSource::Open(flags, output));
@@ -71,9 +77,9 @@ StatusOr<Json> ConvertBackup(const BackupChoice& choice, const std::string& out)
             {"series", series.name},
             {"as_of", FormatMoment(choice.target.time_ms.value_or(state->last_moment().time_ms))},
             {"warnings", absl::StrReplaceAll(warnings.str(), {{"raftkvctl: ", "raftkv-dump: "}})}};
-  options.identity.cluster = series.cluster;
+
   RAFTKV_ASSIGN_OR_RETURN(const auto snapshot, state->ToSnapshot());
-  RAFTKV_RETURN_IF_ERROR(store::RestoreFrom(snapshot.get(), options).status());
+  RAFTKV_RETURN_IF_ERROR(use(series, snapshot.get()));
   return json;
 }
 

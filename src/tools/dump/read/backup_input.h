@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <string>
 
+#include <functional>
 #include "common/status.h"
 #include "tools/ctl/backup/backup_source.h"
 #include "tools/dump/report.h"
@@ -27,5 +28,10 @@ CLI::Option* AddPointOption(CLI::App* app, const std::string& name, backup::Targ
 // Restores the chosen state into the directory `out`, and describes it. The field "warnings" has
 // lines for the user.
 StatusOr<Json> ConvertBackup(const BackupChoice& choice, const std::string& out);
+
+// Does the same, but gives the state to `use`. Works in the directory `scratch`.
+StatusOr<Json> ReadBackupState(
+    const BackupChoice& choice, const std::string& scratch,
+    const std::function<Status(const backup::Series&, store::SnapshotSource*)>& use);
 
 }  // namespace raftkv::tools::dump

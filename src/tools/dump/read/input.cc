@@ -8,8 +8,10 @@
 #include "datadir/open.h"
 #include "etcd/convert.h"
 #include "etcd/import.h"
+#include "store/files/engine_files.h"
 #include "tools/dump/child.h"
 #include "tools/dump/rebuild/rebuild.h"
+#include "tools/dump/salvage/salvage.h"
 #include "tools/support/backup_file.h"
 #include "tools/support/new_cluster.h"
 #include "tools/support/progress.h"
@@ -18,13 +20,14 @@
 namespace raftkv::tools::dump {
 namespace {
 
-// Returns etcd's --data-dir if `path` is that or its folder `member`, or else "".
-std::string EtcdDirectoryOf(const std::string& path) {
-  if (etcd::HasEtcdFiles(path)) return path;
-  std::error_code error;
-  const std::filesystem::path member = std::filesystem::canonical(path, error);
-  const bool is_member = member.filename() == "member" && etcd::HasEtcdFiles(member.parent_path());
-  return is_member ? member.parent_path().string() : "";
+constexpr char kLossesFile[] = "/losses";
+
+StatusOr<store::RestoreOptions> OptionsForReading(const std::string& out) {
+  RAFTKV_ASSIGN_OR_RETURN(
+      store::RestoreOptions options,
+      NewClusterOptions({.name = "file", .bump_revision = 0, .mark_compacted = false}, out));
+  options.engine = ScratchEngineOptions(options.engine.path);
+  return options;
 }
 
 StatusOr<Json> ConvertEtcdDirectory(const std::string& path, const std::string& out,
@@ -52,10 +55,7 @@ StatusOr<Json> ConvertEtcdDirectory(const std::string& path, const std::string& 
 
 StatusOr<Json> ConvertFile(const std::string& path, const std::string& out,
                            etcd::Progress* progress) {
-  RAFTKV_ASSIGN_OR_RETURN(
-      store::RestoreOptions options,
-      NewClusterOptions({.name = "file", .bump_revision = 0, .mark_compacted = false}, out));
-  options.engine = ScratchEngineOptions(options.engine.path);
+  RAFTKV_ASSIGN_OR_RETURN(store::RestoreOptions options, OptionsForReading(out));
   RAFTKV_ASSIGN_OR_RETURN(const etcd::FileKind kind, etcd::KindOfFile(path));
   const auto describe = [](const char* what, const store::SnapshotFileInfo& info) {
     Json json{{"kind", what}, {"bytes", info.bytes}, {"sha256", Hex(info.digest)}};
@@ -78,6 +78,20 @@ StatusOr<Json> ConvertFile(const std::string& path, const std::string& out,
 
 }  // namespace
 
+std::string EtcdDirectoryOf(const std::string& path) {
+  if (etcd::HasEtcdFiles(path)) return path;
+  std::error_code error;
+  const std::filesystem::path member = std::filesystem::canonical(path, error);
+  const bool is_member = member.filename() == "member" && etcd::HasEtcdFiles(member.parent_path());
+  return is_member ? member.parent_path().string() : "";
+}
+
+Status RestoreForReading(store::SnapshotSource* snapshot, const std::string& out) {
+  RAFTKV_ASSIGN_OR_RETURN(store::RestoreOptions options, OptionsForReading(out));
+  options.identity.cluster = snapshot->header().cluster;
+  return store::RestoreFrom(snapshot, options).status();
+}
+
 std::string NodeDirectoryIn(const std::string& path) {
   const std::string own = path + "/" + etcd::kConvertedFolder;
   std::error_code error;
@@ -96,6 +110,7 @@ Status Input::Prepare(const std::string& scratch_parent, const BackupChoice& cho
   choice_ = choice;
   choice_.source.place.place = given_;
   is_backup_ = IsContinuousBackup(given_);
+  if (fill_from_) is_backup_ = false;  // it is read like any other copy
   if (is_backup_ && !converts_backup_) return Status::Ok();
   directory_ = NodeDirectoryIn(given_);
   if (directory_ != given_ && etcd::HasEtcdFiles(given_)) {
@@ -103,24 +118,53 @@ Status Input::Prepare(const std::string& scratch_parent, const BackupChoice& cho
                "raftkv-dump: note: this is raftkv's data in {}; for etcd's, give {}/member\n",
                directory_, given_);
   }
-  if (!NeedsConversion(directory_)) return Status::Ok();
+  if (!fill_from_ && !NeedsConversion(directory_)) return Status::Ok();
   RAFTKV_ASSIGN_OR_RETURN(scratch_, ScratchDirectory::Make(scratch_parent));
   directory_ = scratch_->path();
   return Status::Ok();
+}
+
+StatusOr<Json> Input::Convert() const {
+  Progress shown("converting " + given_);
+  if (fill_from_) return ConvertBySalvage();
+  if (is_backup_) return ConvertBackup(choice_, directory_);
+  etcd::Progress progress(shown.Renamer(), nullptr);
+  const std::string etcd_directory = EtcdDirectoryOf(given_);
+  return etcd_directory.empty() ? ConvertFile(given_, directory_, &progress)
+                                : ConvertEtcdDirectory(etcd_directory, directory_, &progress);
+}
+
+StatusOr<Json> Input::ConvertBySalvage() const {
+  RAFTKV_ASSIGN_OR_RETURN(const auto work, ScratchDirectory::Make(directory_));
+  RAFTKV_ASSIGN_OR_RETURN(const Salvaged salvaged,
+                          Salvage({Paths(), choice_, work->path(), Purpose::kReading}));
+  const Losses& losses = salvaged.draft->losses;
+  RAFTKV_RETURN_IF_ERROR(store::RenameNew(losses.path(), directory_ + kLossesFile));
+  RAFTKV_ASSIGN_OR_RETURN(const auto snapshot, salvaged.draft->ToSnapshot());
+  RAFTKV_RETURN_IF_ERROR(RestoreForReading(snapshot.get(), directory_));
+  Json json{{"kind", "salvaged state"},
+            {"bytes", snapshot->header().bytes_expected},
+            {"losses", losses.count()}};
+  if (const ClusterId id = snapshot->header().cluster; !id.none())
+    json["cluster_id"] = IdText(id.value());
+  return json;
+}
+
+Status Input::ReportSalvage(const std::string& prefix, Report* report) const {
+  return fill_from_ ? ReportLosses(directory_ + kLossesFile, prefix, report) : Status::Ok();
+}
+
+std::vector<std::string> Input::Paths() const {
+  std::vector<std::string> paths{given_};
+  if (fill_from_) paths.insert(paths.end(), fill_from_->begin(), fill_from_->end());
+  return paths;
 }
 
 // In a process of its own, because some commands fork, which they can't once RocksDB has threads.
 Status Input::Load() {
   if (!is_converted()) return Status::Ok();
   RAFTKV_ASSIGN_OR_RETURN(const std::string source, CallInChild([&]() -> StatusOr<std::string> {
-                            Progress shown("converting " + given_);
-                            etcd::Progress progress(shown.Renamer(), nullptr);
-                            const std::string etcd_directory = EtcdDirectoryOf(given_);
-                            const StatusOr<Json> json =
-                                is_backup_ ? ConvertBackup(choice_, directory_)
-                                : etcd_directory.empty()
-                                    ? ConvertFile(given_, directory_, &progress)
-                                    : ConvertEtcdDirectory(etcd_directory, directory_, &progress);
+                            const StatusOr<Json> json = Convert();
                             if (!json.ok()) return json.status();
                             return json->dump(-1, ' ', false, Json::error_handler_t::replace);
                           }));

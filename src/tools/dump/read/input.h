@@ -5,6 +5,8 @@
 #include <memory>
 #include <string>
 
+#include <optional>
+#include <vector>
 #include "common/status.h"
 #include "tools/dump/read/backup_input.h"
 #include "tools/dump/report.h"
@@ -16,8 +18,13 @@ namespace raftkv::tools::dump {
 // `path`.
 std::string NodeDirectoryIn(const std::string& path);
 
+// Returns etcd's --data-dir if `path` is that or its folder `member`, or else "".
+std::string EtcdDirectoryOf(const std::string& path);
 // Returns whether `path` is a file, a continuous backup or etcd's directory, and no node's.
 bool NeedsConversion(const std::string& path);
+
+// Makes the directory `out` from a state, with the same cluster id and revisions.
+Status RestoreForReading(store::SnapshotSource* snapshot, const std::string& out);
 
 class Input {
  public:
@@ -37,6 +44,14 @@ class Input {
   const Json& source() const { return source_; }
   std::string SourceText() const;
 
+  // Makes Load read whatever is readable, and fill the gaps from `others`. Call it before Prepare.
+  void UseSalvage(std::vector<std::string> others) { fill_from_ = std::move(others); }
+  // Reports what Load has found damaged or lost then.
+  Status ReportSalvage(const std::string& prefix, Report* report) const;
+  bool has_losses() const { return fill_from_ && source_.at("losses") != 0; }
+  // Returns every file or directory that is read.
+  std::vector<std::string> Paths() const;
+
   // These are about a continuous backup.
   bool is_backup() const { return is_backup_; }
   const BackupChoice& backup_choice() const { return choice_; }
@@ -45,6 +60,10 @@ class Input {
   void LeaveBackupUnconverted() { converts_backup_ = false; }
 
  private:
+  StatusOr<Json> Convert() const;
+  StatusOr<Json> ConvertBySalvage() const;
+
+  std::optional<std::vector<std::string>> fill_from_;
   bool is_backup_ = false;
   bool converts_backup_ = true;
   BackupChoice choice_;
