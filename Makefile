@@ -54,6 +54,7 @@ test-conda: ## On Debian: make test with conda-forge's libraries; then that buil
 	@scripts/install-deps --test
 	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-check
 	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q platforms/test_other_builds.py -k conda
+	@cd tests/e2e && RAFTKV_WRITER="$(CURDIR)/build/conda/bin/raftkvd" /usr/bin/python3 -B -m pytest -q salvage/test_salvage_sweep.py -k node
 
 arm64: ## Cross-compile the server and tools for this Debian on arm64 (build/arm64/bin)
 	@scripts/install-deps --arm64

@@ -4,10 +4,10 @@ set(quick auth_clients clients gateway history ports replay)  # also in `make ch
 # These keep a processor busy. The others mostly wait, so more of them can run at once.
 set(busy bench browser crash damaged_tables disk_doctor disk_space dump dump_listing large_values limits
     changed_limit costly_requests large_responses large_writes largest_requests lasting_memory long_wal
-    python_etcd3 rest_watch snapshot torture torture_etcd watch_cluster web_page)
+    python_etcd3 rest_watch salvage salvage_etcd salvage_sweep snapshot torture torture_etcd watch_cluster web_page)
 # These start first, so that no run ends with one of them alone.
 set(long auth_secrets bench crash damaged_tables disk_doctor disk_space etcd_takeover histories lifecycle limits membership migrate
-    patroni python_etcd3 raft releases snapshot torture torture_etcd upgrade watch_cluster web_page)
+    patroni python_etcd3 raft releases salvage_sweep snapshot torture torture_etcd upgrade watch_cluster web_page)
 
 # Adds the ctest test `test`, which runs those tests of a file whose markers match `selection`.
 function(raftkv_e2e_part test file suite tier selection)
