@@ -209,6 +209,8 @@ void App::LogServing() const {
 void App::OnRoleChange(const raft::RoleChange& change) {
   knows_leader_ = !change.leader.none();
   api_->recorder().OnLeaderChange(knows_leader_);
+  if (change.role == raft::Role::kLeader)
+    journal_.trends().AddWonElection(NowMs(), change.term.value());
   UpdateGrpcHealth();
   housekeeping_->jobs().OnRoleChange(change);
 }

@@ -35,6 +35,7 @@ iostream istream latch mutex random semaphore shared_mutex stop_token syncstream
 """.split())
 IMPURE_COMMON = frozenset(["common/cli/help.h", "common/cli/parse.h", "common/log.h", "common/log_pause.h", "common/mailbox.h",
                            "common/progress/work_meter.h", "common/events/events.h", "common/events/event_file.h",
+                           "common/events/packed_events.h",
                            "common/files/new_file.h", "common/random_id.h", "common/stop.h", "common/formats/terminal.h", "common/worker_pool.h"])
 
 INTRINSICS = frozenset(["nmmintrin.h", "immintrin.h", "arm_acle.h", "sys/auxv.h"])

@@ -44,9 +44,9 @@ StoredEvents ReadEventLines(std::istream& in) {
   return stored;
 }
 
-StatusOr<StoredEvents> ReadEventsFile(const std::string& data_dir) {
+StatusOr<StoredEvents> ReadEventsFile(const std::string& data_dir, const char* name) {
   constexpr uintmax_t kBytesMax = 16 << 20;  // several times what a member writes
-  const std::string path = data_dir + "/" + kEventsFile;
+  const std::string path = data_dir + "/" + name;
   std::error_code error;
   const uintmax_t bytes = std::filesystem::file_size(path, error);
   if (error == std::errc::no_such_file_or_directory)

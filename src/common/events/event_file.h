@@ -1,4 +1,5 @@
-// Encodes and reads the file in which a member keeps its timeline. Each event is one line:
+// Encodes and reads a member's journal files, which keep its timeline, plots and slow requests. Each
+// event is one line:
 //
 //   CRC-32C of the rest, in 8 hex digits; milliseconds since 1970; kind; level; text
 #pragma once
@@ -6,6 +7,7 @@
 #include <cstddef>
 #include <iosfwd>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/events/events.h"
@@ -14,7 +16,14 @@
 namespace raftkv {
 
 inline constexpr char kEventsFile[] = "raftkv.events";
-inline constexpr char kNewEventsFile[] = "raftkv.events.new";
+inline constexpr char kPlotsFile[] = "raftkv.plots";
+inline constexpr char kSlowFile[] = "raftkv.slow";
+inline constexpr char kNewJournalSuffix[] = ".new";  // while a file is rewritten
+
+inline bool IsJournalFile(std::string_view name) {
+  if (name.ends_with(kNewJournalSuffix)) name = name.substr(0, name.rfind('.'));
+  return name == kEventsFile || name == kPlotsFile || name == kSlowFile;
+}
 
 struct StoredEvents {
   std::vector<TimelineEvent> events;  // in the order of the file
@@ -27,6 +36,6 @@ std::string EncodeEventLine(const TimelineEvent& event);
 StoredEvents ReadEventLines(std::istream& in);
 
 // Returns kNotFound if the directory has no such file.
-StatusOr<StoredEvents> ReadEventsFile(const std::string& data_dir);
+StatusOr<StoredEvents> ReadEventsFile(const std::string& data_dir, const char* name = kEventsFile);
 
 }  // namespace raftkv

@@ -145,6 +145,16 @@ void ActivityRecorder::OnLeaderChange(bool has_leader) {
   slow_.OnLeaderChange(has_leader, Clock::now());
 }
 
+void ActivityRecorder::RestoreSlow(const std::vector<raftkvpb::SlowRequest>& earlier) {
+  const std::lock_guard lock(slow_mutex_);
+  slow_.Restore(earlier);
+}
+
+std::vector<raftkvpb::SlowRequest> ActivityRecorder::TakeUnsavedSlow() {
+  const std::lock_guard lock(slow_mutex_);
+  return slow_.TakeUnsaved();
+}
+
 void ActivityRecorder::Step() {
   GatherTraffic();
   const std::lock_guard lock(clients_mutex_);

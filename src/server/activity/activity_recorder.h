@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 #include "activity.pb.h"
 #include "common/status.h"
@@ -47,6 +48,10 @@ class ActivityRecorder {
   void OnLeaderChange(bool has_leader);
   // Call it about once a second.
   void Step();
+
+  // These two work like those of SlowLog.
+  void RestoreSlow(const std::vector<raftkvpb::SlowRequest>& earlier);
+  std::vector<raftkvpb::SlowRequest> TakeUnsavedSlow();
 
   // Adds the slow requests, clients, traffic or users of leases, if the request asks for them.
   void Report(const raftkvpb::RecentRequest& request, raftkvpb::RecentResponse* response);

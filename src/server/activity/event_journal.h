@@ -1,18 +1,19 @@
-// Keeps a member's timeline in memory, and a copy in its data directory.
+// Keeps a member's timeline, plots and slow requests in memory, and a copy in its data directory.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <mutex>
 #include <string>
 #include <vector>
 
 #include "common/events/events.h"
-#include "common/status.h"
 #include "common/worker_pool.h"
+#include "server/activity/journal_file.h"
+#include "server/activity/trend_history.h"
 
 namespace raftkv::server {
 
@@ -24,7 +25,7 @@ class EventJournal final : public EventSink {
   static constexpr size_t kEventsOfAKindMax = 500;
   static constexpr size_t kTextBytesMax = 400;
 
-  EventJournal() { SetEventSink(this); }
+  EventJournal();
   ~EventJournal() override { RemoveEventSink(this); }
 
   // Loads the events of earlier runs, and saves all from now on. The directory must be locked.
@@ -35,27 +36,28 @@ class EventJournal final : public EventSink {
   // Later events name this member instead of its id.
   void NameMember(uint64_t id, const std::string& name);
   void Add(TimelineEvent event) override;
-  std::vector<TimelineEvent> Since(int64_t time_ms) const;
+  std::vector<TimelineEvent> Since(int64_t time_ms) const { return timeline_.Since(time_ms); }
   // Tries again if the last write has failed.
   void RetrySaving();
 
- private:
-  // These two need the mutex.
-  void Keep(TimelineEvent event);
-  void SaveSoon();
-  void Save();
-  Status Write(const std::string& lines, bool replaces) const;
+  TrendHistory& trends() { return trends_; }
+  void AddSlowRequest(raftkvpb::SlowRequest request);
+  std::vector<raftkvpb::SlowRequest> SlowRequests() const;
+  // Returns whether Open has read a file of slow requests, even an empty one.
+  bool knows_earlier_requests() const { return knows_earlier_requests_; }
 
-  mutable std::mutex mutex_;
-  std::deque<TimelineEvent> events_;
-  std::map<std::string, size_t> counts_;      // by kind
+ private:
+  // Tells the timeline what the file has lost. Returns whether it could be read.
+  bool OpenBesideTimeline(const std::string& data_dir, JournalFile* file);
+
+  std::mutex names_mutex_;
   std::map<std::string, std::string> names_;  // by id, as logs write it
-  std::string data_dir_;
-  bool is_open_ = false;
-  bool is_saving_ = false;
-  bool must_rewrite_ = false;
-  std::string unsaved_;       // lines to append
-  size_t dropped_lines_ = 0;  // that the file still has
+  // Three files, so that a flood of slow requests does not have the others rewritten.
+  JournalFile timeline_;
+  JournalFile plots_;
+  JournalFile slow_;
+  TrendHistory trends_{&plots_};
+  std::atomic<bool> knows_earlier_requests_{false};
   // Its thread stays, so that Raft's never has to start one.
   WorkerPool writer_{1, "events", std::chrono::years(100)};
 };

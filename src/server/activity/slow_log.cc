@@ -54,6 +54,10 @@ void SlowLog::OnSlowSync(Time begin, Time end) {
   if (slow_syncs_.size() > kSyncsMax) slow_syncs_.pop_front();
 }
 
+std::vector<raftkvpb::SlowRequest> SlowLog::TakeUnsaved() {
+  return {requests_.end() - std::exchange(unsaved_, 0), requests_.end()};
+}
+
 std::string SlowLog::Add(raftkvpb::SlowRequest request, Time begin, Time now) {
   if (request.phases_ms().contains("commit") || request.phases_ms().contains("read_index")) {
     std::chrono::duration<double, std::milli> syncing{0};
@@ -65,6 +69,7 @@ std::string SlowLog::Add(raftkvpb::SlowRequest request, Time begin, Time now) {
   request.set_summary(SummaryOf(request));
   requests_.push_back(std::move(request));
   if (requests_.size() > kRequestsMax) requests_.pop_front();
+  unsaved_ = std::min(unsaved_ + 1, std::ssize(requests_));
 
   if (now >= period_end_) {
     period_end_ = now + kLinePeriod;

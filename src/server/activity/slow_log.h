@@ -7,6 +7,7 @@
 #include <deque>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "activity.pb.h"
 
@@ -28,8 +29,16 @@ class SlowLog {
   std::string Add(raftkvpb::SlowRequest request, Time begin, Time now);
   const std::deque<raftkvpb::SlowRequest>& requests() const { return requests_; }
 
+  // Takes the requests of earlier runs. Call it before Add.
+  void Restore(const std::vector<raftkvpb::SlowRequest>& earlier) {
+    requests_.assign(earlier.begin(), earlier.end());
+  }
+  // Returns the requests that were added since the last call, as far as they are still kept.
+  std::vector<raftkvpb::SlowRequest> TakeUnsaved();
+
  private:
   std::deque<raftkvpb::SlowRequest> requests_;
+  std::ptrdiff_t unsaved_ = 0;  // at the end of requests_
   std::deque<std::pair<Time, Time>> slow_syncs_;
   Time election_end_ = Time::max();
   Time period_end_;

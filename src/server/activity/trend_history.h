@@ -1,44 +1,31 @@
-// Keeps an hour of the figures that the web page plots. It has no threads and no clock.
+// Keeps the figures that the web page plots, and the elections that it marks, across restarts.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
-#include <deque>
-#include <utility>
+#include <cstdint>
 
 #include "activity.pb.h"
+#include "server/activity/journal_file.h"
 
 namespace raftkv::server {
 
-// Not thread-safe.
+// Thread-safe. It has no clock, and never waits for the disk.
 class TrendHistory {
  public:
   static constexpr std::chrono::milliseconds kInterval{10'000};
   static constexpr size_t kReportsMax = std::chrono::hours(1) / kInterval + 1;
 
-  void Add(const raftkvpb::ReportResponse& report) {
-    if (!reports_.empty()) {
-      reports_.back().mutable_requests()->clear_seconds();
-      reports_.back().mutable_syncs()->clear_seconds();
-    }
-    raftkvpb::ReportResponse& kept = reports_.emplace_back();
-    kept.set_time_ms(report.time_ms());
-    *kept.mutable_requests() = report.requests();
-    *kept.mutable_syncs() = report.syncs();
-    for (const char* name :
-         {"process_cpu_seconds_total", "process_resident_memory_bytes", "raftkv_disk_bytes"}) {
-      const auto found = report.metrics().find(name);
-      if (found != report.metrics().end()) (*kept.mutable_metrics())[name] = found->second;
-    }
-    if (reports_.size() > kReportsMax) reports_.pop_front();
-  }
+  explicit TrendHistory(JournalFile* file) : file_(file) {}
 
-  void CopyTo(raftkvpb::Trend* trend) const {
-    trend->mutable_reports()->Add(reports_.begin(), reports_.end());
-  }
+  void Add(const raftkvpb::ReportResponse& report);
+  void AddWonElection(int64_t time_ms, uint64_t term);
+  void CopyTo(raftkvpb::Trend* trend) const;
 
  private:
-  std::deque<raftkvpb::ReportResponse> reports_;
+  JournalFile* const file_;
+  std::atomic<double> own_start_{-1};  // as in this run's samples, once there is one
 };
 
 }  // namespace raftkv::server

@@ -117,7 +117,9 @@ class Shim {
     if (log_ < 0 || !path.starts_with(data_)) return false;
     const std::string name = path.substr(path.rfind('/') + 1);
     // Diagnostic logs are never synced, so losing them would show nothing.
-    if (name.starts_with("raftkv.events")) return false;
+    for (const char* journal : {"raftkv.events", "raftkv.plots", "raftkv.slow"}) {
+      if (name.starts_with(journal)) return false;
+    }
     return !name.starts_with("LOG") || name == "LOG.lock";
   }
 

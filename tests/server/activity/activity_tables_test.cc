@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "server/activity/client_table.h"
+#include "server/activity/event_journal.h"
 #include "server/activity/slow_log.h"
 #include "server/activity/traffic.h"
 #include "server/activity/trend_history.h"
@@ -58,7 +59,8 @@ TEST(TrafficTest, AnHourIsKeptWhicheverWayTheClockGoes) {
 }
 
 TEST(TrendHistoryTest, AnHourIsKept) {
-  TrendHistory history;
+  EventJournal journal;
+  TrendHistory& history = journal.trends();
   raftkvpb::ReportResponse report;
   for (int64_t time_ms = 0; time_ms <= 7'200'000; time_ms += 10'000) {
     report.set_time_ms(time_ms);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 #include <vector>
 
 #include "common/formats/moment.h"
@@ -30,6 +31,10 @@ void SortRows(google::protobuf::RepeatedPtrField<Row>* rows, Key key) {
 }
 
 }  // namespace
+
+ActivityApi::ActivityApi(Parts parts) : parts_(std::move(parts)) {
+  if (parts_.journal != nullptr) parts_.recorder->RestoreSlow(parts_.journal->SlowRequests());
+}
 
 void ActivityApi::Recent(raftkvpb::RecentRequest request, const RequestContext& context,
                          Done<raftkvpb::RecentResponse> done) {
@@ -63,14 +68,15 @@ raftkvpb::RecentResponse ActivityApi::OwnPart(const raftkvpb::RecentRequest& req
   } else if (request.subject() == Request::TRENDS) {
     raftkvpb::Trend* const trend = response.add_trends();
     trend->set_member_id(response.header().member_id());
-    const std::lock_guard lock(trend_mutex_);
-    trend_.CopyTo(trend);
+    if (parts_.journal != nullptr) parts_.journal->trends().CopyTo(trend);
   } else {
     parts_.recorder->Report(request, &response);
   }
   constexpr int64_t kHourMs = 3'600'000;
-  if ((request.subject() == Request::SLOW || request.subject() == Request::TRAFFIC) &&
-      start_ms_ > std::max(request.since_ms(), response.time_ms() - kHourMs)) {
+  const bool knows_earlier = parts_.journal != nullptr && parts_.journal->knows_earlier_requests();
+  const bool has_forgotten = request.subject() == Request::TRAFFIC ||
+                             (request.subject() == Request::SLOW && !knows_earlier);
+  if (has_forgotten && start_ms_ > std::max(request.since_ms(), response.time_ms() - kHourMs)) {
     response.add_starts()->set_time_ms(start_ms_);
   }
   const auto sign = [name = EscapeControls(parts_.name)](auto* rows) {
@@ -139,20 +145,27 @@ void ActivityApi::Locks(raftkvpb::LocksRequest request, const RequestContext& co
       {.scan = scan, .origin = ReadOrigin::Of(context), .is_large = true, .done = std::move(done)});
 }
 
+bool ActivityApi::SaveSlowRequests() {
+  if (parts_.journal == nullptr) return false;
+  std::vector<raftkvpb::SlowRequest> unsaved = parts_.recorder->TakeUnsavedSlow();
+  for (raftkvpb::SlowRequest& slow : unsaved) parts_.journal->AddSlowRequest(std::move(slow));
+  return !unsaved.empty();
+}
+
 void ActivityApi::Step(std::chrono::steady_clock::time_point now) {
+  // The pause bounds what is written while every request is slow.
+  if (now >= next_save_ && SaveSlowRequests()) next_save_ = now + std::chrono::seconds(1);
   if (now < next_step_) return;
   next_step_ = now + std::chrono::seconds(1);
   parts_.recorder->Step();
+  if (parts_.journal == nullptr) return;
   // By the time of day, so that all members take their samples together.
   const int64_t interval = NowMs() / TrendHistory::kInterval.count();
   if (std::exchange(sampled_interval_, interval) == interval) return;
-  if (parts_.journal != nullptr) parts_.journal->RetrySaving();
+  parts_.journal->RetrySaving();
   if (sampler_.queue_depth() > 0) return;
   sampler_.Post([this] {
-    if (is_stopping_) return;
-    const raftkvpb::ReportResponse report = parts_.monitor->OwnFigures();
-    const std::lock_guard lock(trend_mutex_);
-    trend_.Add(report);
+    if (!is_stopping_) parts_.journal->trends().Add(parts_.monitor->OwnFigures());
   });
 }
 
@@ -161,6 +174,7 @@ void ActivityApi::Stop() {
   sampler_.Stop();
   surveys_.Stop();
   answers_.Stop();
+  SaveSlowRequests();
 }
 
 }  // namespace raftkv::server

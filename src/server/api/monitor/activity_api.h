@@ -4,9 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <mutex>
 #include <string>
-#include <utility>
 
 #include "activity.pb.h"
 #include "common/formats/moment.h"
@@ -28,10 +26,10 @@ class ActivityApi {
     const store::KvStore* store = nullptr;
     const MonitorApi* monitor = nullptr;
     ActivityRecorder* recorder = nullptr;
-    EventJournal* journal = nullptr;  // null: there are no events
+    EventJournal* journal = nullptr;  // null: there are no events or plots, and nothing is saved
   };
   // Keeps the parts, which must outlive this object.
-  explicit ActivityApi(Parts parts) : parts_(std::move(parts)) {}
+  explicit ActivityApi(Parts parts);
 
   void Recent(raftkvpb::RecentRequest request, const RequestContext& context,
               Done<raftkvpb::RecentResponse> done);
@@ -40,21 +38,22 @@ class ActivityApi {
   void Locks(raftkvpb::LocksRequest request, const RequestContext& context,
              Done<raftkvpb::LocksResponse> done);
 
-  // Takes the samples that are due. One thread calls it, several times a second.
+  // Takes due samples, and saves slow requests. One thread calls it, several times a second.
   void Step(std::chrono::steady_clock::time_point now);
   void Stop();
 
  private:
   raftkvpb::RecentResponse OwnPart(const raftkvpb::RecentRequest& request);
   raftkvpb::RecentResponse AllParts(raftkvpb::RecentRequest request, const RequestContext& context);
+  // Returns whether there were new ones.
+  bool SaveSlowRequests();
 
   const Parts parts_;
   const int64_t start_ms_ = NowMs();
   std::chrono::steady_clock::time_point next_step_;
+  std::chrono::steady_clock::time_point next_save_;
   int64_t sampled_interval_ = 0;
   std::atomic<bool> is_stopping_{false};
-  std::mutex trend_mutex_;
-  TrendHistory trend_;
   // Apart, because a sample may wait for the disk, and a survey for the other members' answers.
   WorkerPool sampler_{1, "sampler", 2 * TrendHistory::kInterval};
   WorkerPool surveys_{4, "activity"};
