@@ -40,7 +40,7 @@ raftkv_library(raftkv_dump
     report.cc
     commands/salvage_command.cc
     read/input.cc
-    commands/events_command.cc
+    journal/events_command.cc
     usage/usage_picture.cc
     commands/usage_command.cc
     read/account_compare.cc
@@ -95,6 +95,9 @@ raftkv_library(raftkv_dump
     salvage/settle.cc
     salvage/sources.cc
     salvage/garbled_keys.cc
+    journal/journal_command.cc
+    journal/plots_command.cc
+    journal/slow_command.cc
   DEPENDS raftkv_ctl raftkv_tools_support raftkv_replay raftkv_datadir
           nlohmann_json::nlohmann_json CLI11::CLI11 PkgConfig::LZ4 crypt)
 target_compile_options(raftkv_dump PRIVATE ${RAFTKV_TOOL_CODE})

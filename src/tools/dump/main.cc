@@ -35,7 +35,7 @@ int Main(int argc, char** argv) {
   const std::vector<std::unique_ptr<Command>> commands = MakeCommands(&app);
   app.require_subcommand(1);
   const std::vector<cli::Topic> topics = {
-      {"Overview", {"summary", "meta", "usage", "events"}},
+      {"Overview", {"summary", "meta", "usage", "events", "plots", "slow"}},
       {"The data", {"keys", "history", "changes", "leases", "users", "sessions", "members"}},
       {"The log and the files", {"log", "wal", "files"}},
       {"Checks", {"verify", "diff"}},

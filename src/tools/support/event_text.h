@@ -28,12 +28,16 @@ inline StatusOr<int64_t> ParseTimeFlag(const std::string& flag,
 
 class EventFilter {
  public:
+  void AddTimeFlags(CLI::App* app) {
+    app->add_option("--since", since_, "Only from this time on, such as 02:50 or 1h");
+    app->add_option("--until", until_, "Only up to this time");
+  }
+
   void AddFlags(CLI::App* app) {
     std::vector<std::string> known;
     for (int kind = 0; kind <= static_cast<int>(EventKind::kStorage); ++kind)
       known.emplace_back(EventKindName(static_cast<EventKind>(kind)));
-    app->add_option("--since", since_, "Only from this time on, such as 02:50 or 1h");
-    app->add_option("--until", until_, "Only up to this time");
+    AddTimeFlags(app);
     app->add_option("--kind", kinds_, "Only these kinds (a,b,...)")
         ->delimiter(',')
         ->allow_extra_args(false)

@@ -9,27 +9,14 @@
 #include "tools/ctl/call.h"
 #include "tools/support/columns.h"
 #include "tools/support/text.h"
-#include "tools/support/usage_text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
 
-std::string SlowKeysText(const raftkvpb::SlowRequest& slow) {
-  const std::string key = KeyLabel(slow.key()) + (slow.is_key_cut() ? "..." : "");
-  if (slow.range_end().empty()) return key;
-  return key + (slow.range_end() == PrefixEnd(slow.key()) ? " (prefix)"
-                                                          : " to " + KeyLabel(slow.range_end()));
-}
-
 std::string SlowText(const raftkvpb::RecentResponse& response) {
   std::string text;
-  for (const raftkvpb::SlowRequest& slow : response.slow()) {
-    text +=
-        fmt::format("{}  {}  {:.0f} ms  {} {}\n    from {}, {} in, {} out, {}\n    {}\n",
-                    FormatMoment(slow.time_ms()), slow.member(), slow.took_ms(), slow.method(),
-                    SlowKeysText(slow), ClientText(slow.client()), HumanBytes(slow.request_bytes()),
-                    HumanBytes(slow.answer_bytes()), slow.result(), slow.summary());
-  }
+  for (const raftkvpb::SlowRequest& slow : response.slow())
+    text += SlowRequestText(slow.member(), slow) + "\n";
   return text.empty() ? "no slow requests\n" : text;
 }
 

@@ -1,9 +1,14 @@
 #include "tools/ctl/activity/report_formats.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "common/formats/base64.h"
+#include "common/formats/moment.h"
 #include "common/formats/terminal.h"
+#include "common/usage/prefix_end.h"
+#include "tools/support/text.h"
 #include "tools/support/usage_text.h"
 
 namespace raftkv::tools::ctl {
@@ -48,6 +53,13 @@ nlohmann::ordered_json FieldJson(const google::protobuf::Message& message,
                                : reflection.GetRepeatedMessage(message, field, index));
 }
 
+std::string SlowKeysText(const raftkvpb::SlowRequest& slow) {
+  const std::string key = KeyLabel(slow.key()) + (slow.is_key_cut() ? "..." : "");
+  if (slow.range_end().empty()) return key;
+  return key + (slow.range_end() == PrefixEnd(slow.key()) ? " (prefix)"
+                                                          : " to " + KeyLabel(slow.range_end()));
+}
+
 }  // namespace
 
 nlohmann::ordered_json MessageJson(const google::protobuf::Message& message) {
@@ -80,6 +92,14 @@ nlohmann::ordered_json MessageJson(const google::protobuf::Message& message) {
 std::string ClientText(const raftkvpb::ClientName& client) {
   const std::string& name = client.user().empty() ? client.certificate() : client.user();
   return EscapeControls((name.empty() ? "" : name + "@") + client.address());
+}
+
+std::string SlowRequestText(const std::string& member, const raftkvpb::SlowRequest& slow) {
+  return fmt::format("{}  {}  {:.0f} ms  {} {}\n    from {}, {} in, {} out, {}\n    {}",
+                     FormatMoment(slow.time_ms()), member, slow.took_ms(),
+                     EscapeControls(slow.method()), SlowKeysText(slow), ClientText(slow.client()),
+                     HumanBytes(slow.request_bytes()), HumanBytes(slow.answer_bytes()),
+                     EscapeControls(slow.result()), EscapeControls(slow.summary()));
 }
 
 }  // namespace raftkv::tools::ctl

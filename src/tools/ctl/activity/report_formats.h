@@ -15,4 +15,7 @@ nlohmann::ordered_json MessageJson(const google::protobuf::Message& message);
 // Returns a text such as "alice@10.0.0.7:41234".
 std::string ClientText(const raftkvpb::ClientName& client);
 
+// Returns three lines, without a final newline.
+std::string SlowRequestText(const std::string& member, const raftkvpb::SlowRequest& slow);
+
 }  // namespace raftkv::tools::ctl

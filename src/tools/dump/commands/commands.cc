@@ -10,6 +10,7 @@ std::vector<std::unique_ptr<Command>> MakeCommands(CLI::App* app) {
            MakeImportCommand,  MakeReplayCommand,   MakeSalvageCommand, MakeVerifyCommand,
            MakeDiffCommand,    MakeSessionsCommand, MakeLeasesCommand,  MakeUsersCommand,
            MakeMembersCommand, MakeWalCommand,      MakeFilesCommand,   MakeEventsCommand,
+           MakePlotsCommand,   MakeSlowCommand,
        }) {
     commands.push_back(make(app));
     commands.back()->AddAliases();

@@ -29,6 +29,8 @@ std::unique_ptr<Command> MakeLeasesCommand(CLI::App* app);
 std::unique_ptr<Command> MakeUsersCommand(CLI::App* app);
 std::unique_ptr<Command> MakeMembersCommand(CLI::App* app);
 std::unique_ptr<Command> MakeEventsCommand(CLI::App* app);
+std::unique_ptr<Command> MakePlotsCommand(CLI::App* app);
+std::unique_ptr<Command> MakeSlowCommand(CLI::App* app);
 std::unique_ptr<Command> MakeWalCommand(CLI::App* app);
 std::unique_ptr<Command> MakeFilesCommand(CLI::App* app);
 
