@@ -2,7 +2,7 @@
 import {fromBase64, keyText, sizeText} from "./bytes.js";
 import {address, el, repeat, report, table, update} from "./dom.js";
 import {heatMap, MEASURES, MINUTE_MS, MINUTES} from "./heat_map.js";
-import {askRecent, clientText, missingNotes, secondText} from "./recent.js";
+import {askRecent, clientText, missingNotes, secondText, startsText} from "./recent.js";
 
 const ROWS_MAX = 20;
 
@@ -39,6 +39,8 @@ export function showActivity(root, signal, {show}) {
   /** @type {Record<string, string>[]} */
   let traffic = [];
   let since = 0;
+  /** @type {Map<string, {member: string, time_ms: string}>} */
+  const lastStarts = new Map();
   repeat(5000, signal, async (/** @type {AbortSignal} */ round) => {
     const [fresh, {clients}, {slow, starts}] = await Promise.all([
       askRecent("TRAFFIC", round, {since_ms: since}), askRecent("CLIENTS", round), askRecent("SLOW", round)]);
@@ -46,12 +48,17 @@ export function showActivity(root, signal, {show}) {
     traffic = traffic.filter(({time_ms: time}) => Number(time) < since && Number(time) > minute - MINUTES * MINUTE_MS)
       .concat(fresh.traffic ?? []);
     if (!fresh.missing) since = minute - MINUTE_MS;  // earlier minutes no longer change
+    for (const start of fresh.starts ?? []) lastStarts.set(start.member, start);
+    // Slow requests survive a restart, but traffic does not.
+    const restarts = [...lastStarts.values()].filter(({member, time_ms: time}) =>
+      Number(time) > minute - MINUTES * MINUTE_MS && !starts?.some((/** @type {any} */ each) => each.member === member));
     report(null);
     update(root, missingNotes({missing: fresh.missing, starts}),
       el("section.card.stack",
         el(".row", el("h1.grow", "Prefixes in the last hour"), [...MEASURES].map(([name, title]) =>
           name === measure ? el("b", title) : el("a", {href: address("activity", {show: name})}, title))),
-        heatMap(traffic, measure, minute)),
+        heatMap(traffic, measure, minute),
+        restarts.length > 0 && el("p.muted", "Members count prefixes and clients only since their start: ", startsText(restarts))),
       list("Clients", "raftkvctl clients", ["Client", "Member", "Connections", "Watches", "Calls/s", "Bytes/s", "Calls"],
         (clients ?? []).map(clientRow)),
       list("Slow requests", "raftkvctl slow", ["Time", "Member", "Took", "Request", "Where the time went"],

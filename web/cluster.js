@@ -4,8 +4,8 @@ import {describeBackup} from "./backup.js";
 import {idText, sizeText} from "./bytes.js";
 import {el, repeat, report, table, update} from "./dom.js";
 import {addButton, disarmButton, memberButtons, nameOf} from "./members.js";
+import {formatSpan} from "./moment.js";
 import {colorOf, Plots} from "./plots.js";
-import {askRecent} from "./recent.js";
 
 const ALARMS = {
   NOSPACE: "has run out of disk space, so puts are refused. Free some space.",
@@ -26,8 +26,9 @@ function headline(members, leader, alarms) {
   return el("h1.good", "Healthy");
 }
 
-function figures({status, metrics, version}, committed) {
+function figures({status, metrics, version, time_ms: now}, committed) {
   return [
+    formatSpan(Math.max(0, now - 1000 * metrics.process_start_time_seconds)),
     status.raftTerm, Math.max(0, committed - (status.raftAppliedIndex ?? 0)),
     status.dbSize ? sizeText(status.dbSize) : "", sizeText(metrics.raftkv_free_space_bytes),
     sizeText(metrics.process_resident_memory_bytes), metrics.raftkv_watches, version];
@@ -47,7 +48,7 @@ function describe({header, members = [], alarms = []}, mayManage) {
       [mark, el("span", {title: `id ${idText(each.member.ID)}`}, nameOf(each.member)),
         each.member.ID === header.member_id && el("span.muted", " (this node)")],
       ...each.report ? [[role, ailment(each) && el("span.bad", ` (${ailment(each)})`)], ...figures(each.report, committed)]
-        : [el("span.bad", "no answer"), ...Array(7).fill("")],
+        : [el("span.bad", "no answer"), ...Array(8).fill("")],
       mayChange && members.length > 1 && memberButtons(each, leader, header.member_id)];
   };
   return [
@@ -56,7 +57,7 @@ function describe({header, members = [], alarms = []}, mayManage) {
       mayChange && addButton()),
     !leader && el("p.problem", "Nothing can be written until a majority of the members is running and connected. ",
       el("span.bytes", "raftkvctl doctor"), " says what to do."),
-    el(".members", table(["Member", "Role", "Term", "Entries behind", "DB size", "Disk free", "Memory", "Watches", "Version", ""],
+    el(".members", table(["Member", "Role", "Uptime", "Term", "Entries behind", "DB size", "Disk free", "Memory", "Watches", "Version", ""],
       members.map(row))),
     members.filter(ailment).map(each => el("p.problem",
       `${nameOf(each.member)} is ${ailment(each)}: ${each.report.health.reason}. ${each.report.health.advice}`)),
@@ -71,8 +72,6 @@ export function showCluster(root, signal) {
   const summary = el("section.card.stack");
   root.append(summary);
   const plots = new Plots(root, signal);
-  // If this fails, the plots begin now, and the overview says what is wrong.
-  askRecent("TRENDS", signal).then(answer => plots.addPast(answer), () => {});
   // Rights can't be read without a leader, and that is when this view is needed most.
   let mayManage = false;
   permissions(signal).then(limits => { mayManage = !limits; }, () => {});

@@ -12,11 +12,13 @@ import {formatMoment} from "./moment.js";
  */
 export const askRecent = (subject, signal, more = {}) => call("raftkv/recent", {subject, ...more}, signal);
 
+/** @param {{member: string, time_ms: string}[]} starts */
+export const startsText = starts => starts.map(({member, time_ms: time}) => `${member} at ${secondText(time).slice(11)}`).join(", ");
+
 /** @param {{missing?: {member: string, error: string}[], starts?: {member: string, time_ms: string}[]}} answer */
 export const missingNotes = ({missing = [], starts = []}) => [
   missing.map(({member, error}) => el("p.problem", `This lacks what ${member} knows: ${error}`)),
-  starts.length > 0 && el("p.muted", "Members remember only requests since their start: ",
-    starts.map(({member, time_ms: time}) => `${member} at ${secondText(time).slice(11)}`).join(", "))];
+  starts.length > 0 && el("p.muted", "Members remember only requests since their start: ", startsText(starts))];
 
 /** @param {{address?: string, user?: string, certificate?: string}} client */
 export function clientText({address = "", user, certificate}) {

@@ -1,11 +1,13 @@
 """Uses the built-in web page in a real browser."""
 
+import re
 import time
 
 import pytest
 from harness.auth import PASSWORD, Auth, enable
 from harness.client import op_put
 from harness.cluster import REPO, STEADY
+from harness.dump import dumped
 from harness.gateway import ask, get
 from harness.lease import Leases, claim
 from harness.page import Page
@@ -74,6 +76,57 @@ def test_the_page_tells_who_does_what(page, make_cluster):
               "the plots show what was before")
 
 
+def test_plots_and_slow_requests_outlast_a_crash(page, make_cluster):
+    node = make_cluster(1, warning_apply_duration="1ns").start().nodes[0]
+    node.client.put(b"<b>before</b>", b"")
+    wait_until(lambda: dumped("slow", node.data_dir)["slow"] and dumped("plots", node.data_dir)["sample"],
+               "the node has saved a request and a sample", 30, 0.2)
+    node.kill()
+    killed = time.time()
+    node.start().wait_ready()
+    page.open(node, "activity")
+    page.shows("Put <b>before</b>")
+    page.shows("count prefixes and clients only since their start")
+    assert "remember only requests" not in page.text()
+    page.run("""const update = Dygraph.prototype.updateOptions;
+        Dygraph.prototype.updateOptions = function (options) {
+          window.sizes = options.file.map(([, value]) => String(value));
+          update.call(this, options);
+        };""")
+    page.click("Cluster")
+    page.wait(lambda: re.findall(r"started|elected", page.text(".marks")) == ["started", "elected"] * 2,
+              "both runs are marked")
+    sizes = page.run("return sizes")
+    assert sizes.count("NaN") == 1 and float(sizes[0]) >= 0 and float(sizes[-1]) > 0
+    uptime_s = int(page.text("td[data-heading=Uptime]").removesuffix(" s"))
+    assert uptime_s <= time.time() - killed
+
+
+def test_plots_take_members_of_older_versions_and_with_wrong_clocks(page, node):
+    """The reports of `old` are as 0.4 gives them, and its clock is a day behind."""
+    page.open(node, "log")
+    marks, old_line = page.run("""return import("./web/plot_history.js").then(({PlotHistory}) => {
+        const realNow = Date.now, now = 1e9, day = 86400;
+        const report = (second, metrics) => ({time_ms: String(1000 * second), metrics, requests: {}, syncs: {}});
+        const led = (start, term) =>
+          ({process_start_time_seconds: start, raftkv_raft_term: term, raftkv_raft_has_leader: 1});
+        Date.now = () => 1000 * now;
+        const history = new PlotHistory(() => [1]);
+        history.add([
+          {member: {ID: "old"}, report: report(now - day, {...led(now - day - 90, 3), raftkv_raft_is_leader: 1})},
+          {member: {ID: "new"}, report: report(now, led(now - 5000, 3))}, {member: {ID: "down"}}]);
+        for (let i = 0; i < 2; ++i) history.addPast([
+          {member_id: "old", reports: [80, 20, 10].map(ago => report(now - day - ago, {}))},
+          {member_id: "new", reports: [report(now - 20, led(now - 5000, 2)), report(now - 10, led(now - 5000, 3))]}]);
+        const found = [history.marks().map(({time, id, term = 0}) => [now - time / 1000, id, term]),
+          history.rows(0).map(row => String(row[1]))];
+        Date.now = realNow;
+        return found;
+      })""")
+    assert marks == [[90, "old", 0], [10, "old", 3]]
+    assert old_line == ["1", "NaN", "1", "1", "1"]
+
+
 def test_the_cluster_view_follows_failures(page, cluster):
     leader = cluster.leader()
     page.open(leader)
@@ -101,6 +154,7 @@ def test_the_cluster_view_follows_failures(page, cluster):
     page.shows("This node does not answer")
     cluster.start()
     page.shows("Healthy")
+    page.wait(lambda: page.text(".marks").count(f"{first.name} started") == 2, "the restart is marked")
     page.click("Log")
     page.shows("starting raftkvd")
     page.emulate(320)
@@ -116,6 +170,7 @@ def test_members_and_alarms_change_only_after_a_confirmation(page, cluster):
     page.click("Make leader", row=new.name)
     page.confirm("Make leader")
     page.shows(f"{new.name}\tleader")
+    page.shows(f"{new.name} was elected in term", ".marks")
     page.click("Make leader", row=third.name)
     page.click(f"Open http://{new.address}")
     page.shows(f"{new.name} (this node)")
