@@ -220,8 +220,8 @@ class Rejoin {
     }
     if (peers_.empty()) {
       return "this member's data is damaged or gone: " + text +
-             ". No other member is known, so only a backup or raftkv-dump salvage can bring the "
-             "data back. If there are others, name them in --initial-cluster and start with --heal";
+             ". No other member is known, so restore a backup, or run raftkv-dump salvage. If "
+             "there are others, name them in --initial-cluster and start with --heal";
     }
     if (!flags_.heals) {
       text = "this member's data is damaged or gone: " + text +

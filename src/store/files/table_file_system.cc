@@ -190,7 +190,7 @@ class TableFileSystem : public rocksdb::FileSystemWrapper {
     // RocksDB looks for a missing table under LevelDB's name too, and would report only that name.
     if (status.IsPathNotFound() && path.ends_with(".ldb")) {
       return IOStatus::PathNotFound("the table " + path.substr(0, path.rfind('.')) +
-                                    ".sst is missing");
+                                    ".sst is missing, though it is listed");
     }
     const bool is_slice = path.substr(path.rfind('/') + 1).starts_with(kSliceFilePrefix);
     if (!status.ok() || (!is_slice && !path.ends_with(".sst"))) return status;
