@@ -560,6 +560,7 @@ TEST_F(DumpVerifyTest, ManyProblemsOfOneKindDoNotBuryTheOthers) {
   const std::string out = Dump({"verify", "--limit", "5"}).out;
   EXPECT_THAT(out, HasSubstr("BAD, 50 problem(s): log: "));
   EXPECT_THAT(out, HasSubstr("45 of the problems are not shown"));
+  EXPECT_EQ(Dump({"verify", "--limit", "5"}).err, Dump({"verify", "--limit", "0"}).err);
   EXPECT_THAT(out, HasSubstr("PROBLEM: sessions: "));
 }
 
