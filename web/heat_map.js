@@ -51,9 +51,12 @@ export function heatMap(traffic, measure, last) {
   // Each shade is a quarter of the next, because loads differ by orders of magnitude.
   /** @param {number} count */
   const shade = count => count && Math.max(1, SHADES - Math.floor(Math.log2(most / count) / 2));
+  // A request counts in one row only, so a row leaves out the longer prefixes that have their own.
+  /** @param {string} prefix */
+  const label = prefix => keyText(prefix) + (all.some(([other]) => other !== prefix && other.startsWith(prefix)) ? " (the rest)" : "");
   return [
     el(".heat", rows.map(([prefix, counts]) => [
-      prefix ? el("a.bytes", {href: address("keys", {prefix})}, keyText(prefix)) : el("span.muted", "(other keys)"),
+      prefix ? el("a.bytes", {href: address("keys", {prefix})}, label(prefix)) : el("span.muted", "(other keys)"),
       el(".cells", counts.map((count, minute) => el(`.shade${shade(count)}`, {title: `${clock(minute)}: ${text(count)}`}))),
       el("span.total", text(sum(counts)))]),
     el("span"), el(".hours.muted", [0, MINUTES / 2, MINUTES - 1].map(minute => el("span", clock(minute))))),
