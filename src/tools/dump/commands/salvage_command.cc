@@ -32,7 +32,7 @@ class SalvageCommand : public Command {
                  "Make a directory or a snapshot for a new cluster from all that is readable in "
                  "damaged files of raftkv or etcd, and list what is missing or in doubt. Exit code "
                  "1 "
-                 "when anything is. If the cluster still works, let the node join anew instead",
+                 "when anything is. If the cluster still works, heal the member instead",
              .example =
                  "raftkv-dump salvage data/n1 --out salvaged --initial-cluster-token salvaged-1"}) {
     CLI::App* const options = this->app();
