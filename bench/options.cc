@@ -43,15 +43,12 @@ constexpr double kSecondsMin = 0.001;
 constexpr double kSecondsMax = 1e6;
 
 void AddLoop(CLI::App* app, BenchOptions* o) {
-  app->add_option("--endpoints", o->endpoints, "host:port,... ; connections take turns")
-      ->envname("RAFTKVCTL_ENDPOINTS");
-  app->add_option("--cacert", o->ca_file, "The authorities that sign the servers' certificates")
-      ->envname("RAFTKVCTL_CACERT");
+  app->add_option("--endpoints", o->endpoints, "host:port,... ; connections take turns");
+  app->add_option("--cacert", o->ca_file, "The authorities that sign the servers' certificates");
   app->add_option("--token", o->token, "The token of a login, if authentication is on")
       ->envname("RAFTKV_BENCH_TOKEN");
-  app->add_option("--cert", o->cert_file, "The certificate to show; with it or --cacert: TLS")
-      ->envname("RAFTKVCTL_CERT");
-  app->add_option("--key", o->key_file, "The key to --cert")->envname("RAFTKVCTL_KEY");
+  app->add_option("--cert", o->cert_file, "The certificate to show; with it or --cacert: TLS");
+  app->add_option("--key", o->key_file, "The key to --cert");
   app->add_option("--connections", o->connections, "Connections, which the clients share")
       ->check(CLI::Range(1, 10'000));
   app->add_option("--clients", o->clients, "Closed loop: requests in flight")
@@ -118,22 +115,11 @@ void AddOutput(CLI::App* app, BenchOptions* o) {
       ->delimiter(',');
 }
 
-// The certificates in the environment belong to its endpoints. They must not turn on TLS for others.
-void SettleVariables(const CLI::App& app, BenchOptions* o) {
-  const auto is_from_variable = [&app](const char* flag) {
-    const CLI::Option* const option = app.get_option(flag);
-    return option->count() > 0 && std::ranges::count(app.parse_order(), option) == 0;
-  };
-  if (is_from_variable("--endpoints")) {
-    std::fprintf(stderr, "raftkv-bench: note: the load goes to RAFTKVCTL_ENDPOINTS, %s\n",
-                 o->endpoints.c_str());
-  } else {
-    if (is_from_variable("--cacert")) o->ca_file.clear();
-    if (is_from_variable("--cert")) o->cert_file.clear();
-    if (is_from_variable("--key")) o->key_file.clear();
-  }
-  if (o->token.empty() && std::getenv("RAFTKVCTL_USER") != nullptr) {
-    std::fputs("raftkv-bench: note: RAFTKVCTL_USER is ignored; log in with --token\n", stderr);
+// These may name a production cluster, which must not get a load by default.
+void NoteIgnoredEndpoints() {
+  for (const char* variable : {"RAFTKVCTL_ENDPOINTS", "ETCDCTL_ENDPOINTS"}) {
+    if (std::getenv(variable) == nullptr) continue;
+    std::fprintf(stderr, "raftkv-bench: note: %s is ignored; only --endpoints counts\n", variable);
   }
 }
 
@@ -171,10 +157,10 @@ bool ParseBenchOptions(int argc, char** argv, BenchOptions* options, int* exit_c
   try {
     options->operation = kOperations.at(options->operation_name);
     options->serializable = options->operation_name == "get-serializable";
+    if (app.count("--endpoints") == 0) NoteIgnoredEndpoints();
     if (options->open_loop() && options->loads()) {
       throw CLI::ValidationError("--rate", "a load has no rate");
     }
-    SettleVariables(app, options);
     ParseEndpoints(options);
   } catch (const CLI::ParseError& error) {
     *exit_code = app.exit(error);
