@@ -13,11 +13,11 @@
 namespace raftkv::server {
 namespace {
 
-Status ReplaceJournal(const std::string& path, const std::string& lines) {
+Status ReplaceJournal(const std::string& path, const std::string& lines, bool syncs) {
   NewFile file;
   RAFTKV_RETURN_IF_ERROR(file.Create(path + kNewJournalSuffix));
   RAFTKV_RETURN_IF_ERROR(file.Write(lines));
-  return file.Publish(path);
+  return syncs ? file.Publish(path) : file.PublishUnsynced(path);
 }
 
 // Appends are not synced, because that would delay the log's syncs just when a leader is elected or
@@ -105,7 +105,10 @@ void JournalFile::Save() {
       dropped_lines_ = 0;
     }
   }
-  const Status written = replaces ? ReplaceJournal(path, lines) : AppendToJournal(path, lines);
+  // That file is rewritten often just when the disk is slow, and the timeline would wait for its sync.
+  const bool syncs = std::string_view(name_) != kSlowFile;
+  const Status written =
+      replaces ? ReplaceJournal(path, lines, syncs) : AppendToJournal(path, lines);
   if (written.ok()) return;
   static auto* const pause = new LogPause;
   if (pause->Over()) LogWarning("recent events are only in memory: {}", written.message());
