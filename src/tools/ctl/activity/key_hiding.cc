@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include <set>
 #include "common/formats/base64.h"
 #include "store/snapshot/sha256.h"
 #include "tools/client/client.h"
@@ -17,7 +18,7 @@ class KeyHider {
   // Without a salt that nobody knows, short names could be found by trying.
   KeyHider() { salted_.Update(NewClientId()); }
 
-  void HideIn(nlohmann::ordered_json* json) const {
+  void HideIn(nlohmann::ordered_json* json) {
     if (json->is_string()) *json = HideInLine(json->get<std::string>());
     if (!json->is_structured()) return;
     for (nlohmann::ordered_json& inner : *json) HideIn(&inner);
@@ -37,13 +38,21 @@ class KeyHider {
            part.find_first_not_of("abcdefghijklmnopqrstuvwxyz-_") == std::string_view::npos;
   }
 
-  std::string Hide(std::string_view key) const {
+  // Many different first folders are more likely the names of users than of applications.
+  bool IsAmongFirst(std::string_view folder) {
+    constexpr size_t kFoldersMax = 8;
+    if (folders_.size() < kFoldersMax) folders_.emplace(folder);
+    return folder == "registry" || folders_.contains(folder);
+  }
+
+  std::string Hide(std::string_view key) {
     std::string hidden;
     while (!key.empty()) {
       const std::string_view part = key.substr(0, key.find('/'));
       const bool is_folder = part.size() < key.size();
       const bool is_at_top = hidden.empty() || hidden == "/" || hidden == "/registry/";
-      const bool stays = part.empty() || (is_folder && is_at_top && IsPlainWord(part));
+      const bool stays = part.empty() || (is_folder && is_at_top && IsPlainWord(part) &&
+                                          (hidden == "/registry/" || IsAmongFirst(part)));
       hidden += stays ? std::string(part) : "#" + Hex(salted_.Digest(part).substr(0, 4));
       if (is_folder) hidden += '/';
       key.remove_prefix(part.size() + (is_folder ? 1 : 0));
@@ -52,7 +61,7 @@ class KeyHider {
   }
 
   // Members quote keys in these ways when they report a slow request or a damaged record.
-  std::string HideInLine(std::string_view line) const {
+  std::string HideInLine(std::string_view line) {
     std::string hidden;
     while (!line.empty()) {
       const size_t through_quote = std::min(line.find('"'), line.size() - 1) + 1;
@@ -70,6 +79,7 @@ class KeyHider {
   }
 
   store::Sha256 salted_;
+  std::set<std::string, std::less<>> folders_;
 };
 
 }  // namespace

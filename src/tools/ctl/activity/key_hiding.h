@@ -6,7 +6,7 @@
 namespace raftkv::tools::ctl {
 
 // Replaces each part of a key by a hash, in the fields that MessageJson makes and in log lines. Equal
-// parts get equal hashes within one call. The first folder stays if it is a plain word, and so does the
+// parts get equal hashes within one call. A few first folders stay if they are plain words, and so does the
 // kind of resource below /registry/.
 void HideKeyNames(nlohmann::ordered_json* bundle);
 
