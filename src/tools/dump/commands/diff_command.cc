@@ -346,8 +346,10 @@ class Differ {
     const int64_t revision = std::min(a_.applied.revision, b_.applied.revision);
     const int64_t floor = std::max(a_.applied.compact_revision, b_.applied.compact_revision);
     if (floor > revision) {
-      Note(kState, "there is no revision that can be read in both: A has " + Range(a_) +
-                       ", B has " + Range(b_) + "; so the newest states are compared");
+      Note(kState,
+           "there is no revision that can be read in both: A has " + Range(a_) + ", B has " +
+               Range(b_) +
+               "; so the newest states are compared, which also differ if one member merely lags");
       return CompareNewestStates();
     }
     if (revision <= 1) {
@@ -439,6 +441,8 @@ class Differ {
     report_->Record(
         [&] {
           if (findings_.problems() > 0) return Text(findings_.problems()) + " difference(s)";
+          if (report_->problems() > 0)
+            return agreement_ + ", but not all was readable; see the problems above";
           if (unapplied_ == 0) return agreement_;
           return agreement_ + "; the states lack " + Text(unapplied_) + " entries of the logs";
         },
