@@ -18,6 +18,7 @@ from harness.dump import fingerprint, raftkv_dump, run_dump
 from harness.lease import Leases, claim
 from harness.tiers import unavailable
 from harness.tools import asked, raftkvctl, run_raftkvctl, wait_for_event
+from harness.wait import wait_until
 from kubernetes_values import field, stored
 
 pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(180)]
@@ -119,23 +120,25 @@ def test_a_crowd_of_locks_hides_no_other(single):
     assert (done.returncode, answer["more"], len(answer["locks"])) == (1, True, 301)
 
 
-def test_import_and_bench_read_the_variables_of_raftkvctl(single, files):
-    importing, load = ["raftkv-dump", "import", files / "export"], ["raftkv-bench", "load", "--keys=5"]
+def test_import_reads_the_variables_of_raftkvctl(single, files):
+    importing = ["raftkv-dump", "import", files / "export"]
     # Otherwise the rest of this test would write to whatever listens at the default address.
-    for command in (importing, load):
-        assert "Env:RAFTKVCTL_ENDPOINTS" in run(*command, "--help")[1]
-    assert run(*load, RAFTKVCTL_ENDPOINTS=single.address)[0] == 0
-    assert run(*load, "--endpoints", single.address, RAFTKVCTL_CACERT=files / "no-ca")[0] == 0
-    assert "no-ca" in run(*load, RAFTKVCTL_ENDPOINTS=single.address, RAFTKVCTL_CACERT=files / "no-ca")[1]
+    assert "Env:RAFTKVCTL_ENDPOINTS" in run(*importing, "--help")[1]
     root, _ = auth.enable(single.client)
     raftkv_dump("export", files / "snapshot", "--out", files / "export")
     assert run(*importing, RAFTKVCTL_ENDPOINTS=single.address, RAFTKVCTL_USER=f"root:{auth.ROOT_PASSWORD}")[0] == 0
-    assert root.range(b"\0", b"\0", count_only=True).count == 5 + 8
+    assert root.range(b"\0", b"\0", count_only=True).count == 8
+
+
+@pytest.mark.parametrize("variable", ["RAFTKVCTL_ENDPOINTS", "ETCDCTL_ENDPOINTS"])
+def test_a_load_never_goes_to_the_endpoints_of_the_environment(variable):
+    refused = ["raftkv-bench", "load", "--rate=1"]  # it ends before it connects
+    assert f"{variable} is ignored" in run(*refused, **{variable: "127.0.0.1:1"})[1]
+    assert "ignored" not in run(*refused, "--endpoints=127.0.0.1:2", **{variable: "127.0.0.1:1"})[1]
 
 
 # Each of these ends before it connects.
-@pytest.mark.parametrize("command", ["raftkvctl get k --command-timeout=x", "raftkv-dump import /no/file",
-                                     "raftkv-bench load --rate=1"])
+@pytest.mark.parametrize("command", ["raftkvctl get k --command-timeout=x", "raftkv-dump import /no/file"])
 def test_tools_say_that_they_ignore_the_variables_of_etcdctl(command):
     def is_noted(*flags, **environment):
         said = run(*command.split(), *flags, ETCDCTL_ENDPOINTS="127.0.0.1:1", ETCDCTL_USER="u:hunter2", **environment)
@@ -179,6 +182,8 @@ def test_a_bundle_names_keys_only_if_asked(make_cluster, tmp_path):
         node.client.put(key, b"v", lease=7)
     node.client.range(b"sessions/hush1", b"sessions/hush2")
     claim(node.client, b"jobs/hush")
+    wait_until(lambda: "hush" in node.log_text() or not node.client.put(b"hush", b"v", lease=7),
+               "the log, which takes only a few slow requests at a time, has a key", 60, 0.5)
 
     def parts_with_names(*flags):
         run_raftkvctl([node], "doctor", "--bundle", tmp_path / "bundle", "--command-timeout=30s", *flags)
@@ -192,6 +197,10 @@ def test_a_bundle_names_keys_only_if_asked(make_cluster, tmp_path):
                  if re.fullmatch(r"sessions/#\w+", lock["name_text"]))
     assert session in [slow["key_text"] for slow in bundle["slow"]]
     assert parts_with_names("--key-names") == {"slow", "traffic", "log", "space", "locks"}
+    for letter in b"abcdefghijklmnop":
+        node.client.put(b"tenant-%c/session" % letter, b"v", lease=7)
+    parts_with_names()
+    assert len(set(re.findall(r"tenant-\w", (tmp_path / "bundle").read_text()))) <= 8
 
 
 @pytest.mark.parametrize("max_txn_ops", [128, 5])
@@ -249,9 +258,11 @@ def test_a_client_at_the_peer_port_is_told_so(single):
         assert error_of(member.raw, "/raftkv.peer.v1.Peer/OfANewerVersion", b"")[0] == grpc.StatusCode.UNIMPLEMENTED
 
 
+@pytest.mark.deadline(240)
 def test_only_a_deletion_is_reported_as_one(make_cluster):
     node = make_cluster(1, memtable_bytes=8 << 20).start().nodes[0]
     put_all(node, [b"k%d" % n for n in range(160)], os.urandom(1 << 20), batch=1)
     assert "deleted" not in wait_for_event(node, "disk_bytes=")["text"]
     node.client.compact(node.client.delete(b"k", b"l", timeout_s=60).header.revision, timeout_s=60)
-    wait_for_event(node, "freed the space of deleted data")
+    # The member rests ten times as long as its last rewrite took.
+    wait_until(lambda: "freed the space of deleted data" in str(asked(node, "events")), "it frees the space", 180, 0.5)

@@ -79,6 +79,7 @@ def test_the_page_tells_who_does_what(page, make_cluster):
 def test_plots_and_slow_requests_outlast_a_crash(page, make_cluster):
     node = make_cluster(1, warning_apply_duration="1ns").start().nodes[0]
     node.client.put(b"<b>before</b>", b"")
+    wait_until(lambda: all((node.data_dir / f"raftkv.{name}").exists() for name in ("slow", "plots")), "it saves", 30)
     wait_until(lambda: dumped("slow", node.data_dir)["slow"] and dumped("plots", node.data_dir)["sample"],
                "the node has saved a request and a sample", 30, 0.2)
     node.kill()
