@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 from etcd3 import etcdrpc as rpc
-from harness import auth
+from harness import auth, golden, releases
 from harness.backups import QUICK, wait_backed_up
 from harness.client import op_put
 from harness.cluster import BIN_DIR, STEADY
@@ -239,3 +239,11 @@ def test_each_damaged_place_in_a_backup_file_costs_one_key(node, tmp_path):
         overwrite(snapshot, snapshot.read_bytes().index(key), b"j")
     outcome = Outcome(truth_of(node.client), snapshot)
     assert outcome.wrong == outcome.named == hit
+
+
+@pytest.mark.parametrize("backup", sorted(releases.DATA_DIR.glob("*/backup.db")), ids=lambda path: path.parent.name)
+def test_what_a_release_stored_loses_nothing(backup, tmp_path):
+    golden.unpack_directory(backup.parent, tmp_path / "old")
+    for source, out in ((tmp_path / "old", "first"), (tmp_path / "first", "again"), (backup, "from the file")):
+        raftkv_dump("salvage", source, "--out", tmp_path / out)
+        raftkv_dump("diff", "--newest", source, tmp_path / out)
