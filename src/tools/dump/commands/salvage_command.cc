@@ -1,5 +1,6 @@
 // raftkv-dump salvage: all that is readable of damaged files, as a new node's directory or a snapshot.
 #include <filesystem>
+#include <future>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -111,9 +112,14 @@ StatusOr<uint64_t> SalvageCommand::WriteDirectory(Draft* draft) const {
   uint64_t keys = 0;
   const auto fill = [&](store::SnapshotSink* sink) -> Status {
     sink->ExpectDigest(store::DigestKind::kQuick);
+    std::string next;
+    RAFTKV_RETURN_IF_ERROR(source->Next(&next).status());
     for (std::string chunk; !sink->has_trailer(); progress.Add(chunk.size())) {
-      RAFTKV_RETURN_IF_ERROR(source->Next(&chunk).status());
+      // A second thread reads the next chunk meanwhile.
+      chunk.swap(next);
+      auto read = std::async(std::launch::async, [&] { return source->Next(&next).status(); });
       RAFTKV_RETURN_IF_ERROR(sink->Add(chunk));
+      RAFTKV_RETURN_IF_ERROR(read.get());
     }
     keys = sink->check().keys();
     return Status::Ok();

@@ -82,7 +82,8 @@ class StateRemains {
 // Takes records in any order, and keeps them in the directory `path`.
 class SortedRemains : public StateRemains {
  public:
-  explicit SortedRemains(std::string path) : sorter_(std::move(path)) {}
+  // A small buffer leaves most of the sorting to the sorter's background thread.
+  explicit SortedRemains(std::string path) : sorter_(std::move(path), /*memory_bytes=*/64 << 10) {}
 
   Status Add(const FoundRecord& record);
   Cursor Read(const KeySpan& span) override;
