@@ -142,7 +142,7 @@ class Importer {
     RAFTKV_RETURN_IF_ERROR(
         out.Add(store::AppliedKey(), store::EncodeAppliedRecord(header.applied)));
     const auto keep = [this](std::string_view key, std::string_view record) {
-      if (key.front() > store::kDataKind) return others_.Add(std::string(key), std::string(record));
+      if (key.front() > store::kDataKind) return others_.Add(key, record);
       before_versions_.emplace(key, record);
       return Status::Ok();
     };
@@ -174,7 +174,7 @@ class Importer {
       AppendVarint(&place, version->offset);
       AppendVarint(&place, version->is_deletion ? 0 : version->bytes);
       RAFTKV_RETURN_IF_ERROR(
-          places_.Add(store::DataKey(version->kv.key(), version->revision), std::move(place)));
+          places_.Add(store::DataKey(version->kv.key(), version->revision), place));
       return progress_->Add(1);
     });
   }
@@ -233,7 +233,7 @@ class Importer {
     std::string record;
     store::EncodeRevisionRecord(key, newer.revision, {newer.record.tombstone, previous, newer.key},
                                 &record);
-    return others_.Add(key, std::move(record));
+    return others_.Add(key, record);
   }
 
   static bool Follows(const Newer& newer, const Newer* replaced) {

@@ -3,45 +3,96 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
-#include <rocksdb/db.h>
-
+#include "common/files/new_file.h"
 #include "common/status.h"
+#include "etcd/input_file.h"
 
 namespace raftkv::etcd {
 
-// Keeps a few records in memory, and more in a temporary RocksDB. Takes about 80 MiB at most.
+// An external merge sort. Whenever the memory is full, its records go to a file as one sorted run.
 class RecordSorter {
  public:
   using Visitor = std::function<Status(std::string_view key, std::string_view value)>;
+  struct Record {
+    std::string_view key;
+    std::string_view value;
+  };
+  class Reader;
 
   // The directory `path` is made if it is needed, and removed with this object.
-  explicit RecordSorter(std::string path, uint64_t memory_bytes = 4 << 20)
+  explicit RecordSorter(std::string path, uint64_t memory_bytes = 16 << 20)
       : path_(std::move(path)), memory_bytes_(memory_bytes) {}
   ~RecordSorter();
   RecordSorter(const RecordSorter&) = delete;
   RecordSorter& operator=(const RecordSorter&) = delete;
 
-  // Of records with the same key, only one is kept.
-  Status Add(std::string key, std::string value);
+  // Of records with the same key, only one is kept. No reader may be in use.
+  Status Add(std::string_view key, std::string_view value);
   // Visits all records in ascending order.
   Status ForEach(const Visitor& visit);
-  // Returns an iterator over the records, which must not outlive this object.
-  StatusOr<std::unique_ptr<rocksdb::Iterator>> NewIterator();
 
  private:
+  struct Held {
+    uint32_t offset;  // in `bytes_`
+    uint32_t key_bytes;
+    uint32_t value_bytes;
+  };
+  struct Block {
+    uint64_t offset;
+    uint32_t bytes;
+    uint32_t crc;
+    char last_letter;  // the first byte of its last key, so that a reader can skip the block
+  };
+
+  Record RecordOf(const Held& held) const;
+  void SortHeld();
   Status Spill();
 
   const std::string path_;
   const uint64_t memory_bytes_;
-  std::map<std::string, std::string> held_;
-  uint64_t held_bytes_ = 0;
-  std::unique_ptr<rocksdb::DB> db_;
+  std::string bytes_;
+  std::vector<Held> held_;
+  bool is_sorted_ = true;
+  NewFile file_;
+  uint64_t file_bytes_ = 0;
+  std::vector<std::vector<Block>> runs_;
+};
+
+// Reads the records from the key `from` on. It holds one block of each run in memory.
+class RecordSorter::Reader {
+ public:
+  Reader(RecordSorter* sorter, std::string from) : sorter_(sorter), from_(std::move(from)) {}
+
+  // Returns the next record, which is valid until the next call, or null at the end.
+  StatusOr<const Record*> Next();
+
+ private:
+  // The place in one run, or in the records that are still in memory.
+  struct Place {
+    std::span<const Block> blocks;
+    std::span<const Held> held;
+    std::string block;
+    std::string_view rest;
+    Record record;
+  };
+
+  static bool IsLater(const Place* a, const Place* b) { return a->record.key > b->record.key; }
+  Status Begin();
+  // Puts `place` back into the heap, unless it is at its end.
+  Status Advance(Place* place);
+
+  RecordSorter* const sorter_;
+  std::string from_;  // the lowest key that may come next
+  std::unique_ptr<InputFile> file_;
+  std::vector<Place> places_;
+  std::vector<Place*> heap_;
 };
 
 }  // namespace raftkv::etcd

@@ -88,6 +88,15 @@ TEST(RecordSorter, SortsMoreThanItHoldsInMemory) {
   };
   ASSERT_TRUE(sorter.ForEach(add).ok());
   EXPECT_TRUE(std::ranges::equal(sorted, records));
+
+  for (const auto& [key, value] : records) ASSERT_TRUE(sorter.Add(key, value).ok());
+  for (auto it = records.begin(); it != records.end(); ++it) {
+    RecordSorter::Reader reader(&sorter, it->first);
+    EXPECT_EQ(reader.Next().value()->value, it->second);
+    const RecordSorter::Record* const next = reader.Next().value();
+    EXPECT_EQ(next == nullptr ? "" : next->key,
+              std::next(it) == records.end() ? "" : std::next(it)->first);
+  }
 }
 
 class ExportTest : public ::testing::Test {

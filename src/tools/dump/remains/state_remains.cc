@@ -1,6 +1,5 @@
 #include "tools/dump/remains/state_remains.h"
 
-#include "store/files/rocksdb_status.h"
 #include "store/records/mvcc.h"
 #include "store/records/record_frame.h"
 
@@ -9,31 +8,19 @@ namespace {
 
 class SorterCursor : public RecordCursor {
  public:
-  // Without a sorter there are no records.
-  SorterCursor(etcd::RecordSorter* sorter, KeySpan span)
-      : sorter_(sorter), span_(std::move(span)) {}
+  SorterCursor(etcd::RecordSorter* sorter, const KeySpan& span)
+      : reader_(sorter, span.from), end_(span.to) {}
 
   StatusOr<const FoundRecord*> Next() override {
-    if (sorter_ == nullptr) return nullptr;
-    if (it_) {
-      it_->Next();
-    } else {
-      RAFTKV_ASSIGN_OR_RETURN(it_, sorter_->NewIterator());
-      it_->Seek(span_.from);
-    }
-    if (!it_->Valid() || it_->key().ToStringView() >= span_.to) {
-      RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(it_->status(), "reading sorted records"));
-      return nullptr;
-    }
-    const std::string_view value = it_->value().ToStringView();
-    record_ = {it_->key().ToStringView(), value.substr(1), static_cast<Trust>(value.front())};
+    RAFTKV_ASSIGN_OR_RETURN(const auto* const next, reader_.Next());
+    if (next == nullptr || next->key >= end_) return nullptr;
+    record_ = {next->key, next->value.substr(1), static_cast<Trust>(next->value.front())};
     return &record_;
   }
 
  private:
-  etcd::RecordSorter* const sorter_;
-  const KeySpan span_;
-  std::unique_ptr<rocksdb::Iterator> it_;
+  etcd::RecordSorter::Reader reader_;
+  const std::string end_;
   FoundRecord record_;
 };
 
@@ -75,14 +62,12 @@ StatusOr<bool> StateRemains::ReadApplied() {
 }
 
 Status SortedRemains::Add(const FoundRecord& record) {
-  is_empty_ = false;
-  std::string value(1, static_cast<char>(record.trust));
-  value.append(record.value);
-  return sorter_.Add(std::string(record.key), std::move(value));
+  value_.assign(1, static_cast<char>(record.trust)).append(record.value);
+  return sorter_.Add(record.key, value_);
 }
 
 Cursor SortedRemains::Read(const KeySpan& span) {
-  return std::make_unique<SorterCursor>(is_empty_ ? nullptr : &sorter_, span);
+  return std::make_unique<SorterCursor>(&sorter_, span);
 }
 
 }  // namespace raftkv::tools::dump

@@ -82,15 +82,14 @@ class StateRemains {
 // Takes records in any order, and keeps them in the directory `path`.
 class SortedRemains : public StateRemains {
  public:
-  // A small buffer leaves most of the sorting to the sorter's background thread.
-  explicit SortedRemains(std::string path) : sorter_(std::move(path), /*memory_bytes=*/64 << 10) {}
+  explicit SortedRemains(std::string path) : sorter_(std::move(path)) {}
 
   Status Add(const FoundRecord& record);
   Cursor Read(const KeySpan& span) override;
 
  private:
   etcd::RecordSorter sorter_;
-  bool is_empty_ = true;
+  std::string value_;  // scratch
 };
 
 }  // namespace raftkv::tools::dump
