@@ -5,7 +5,7 @@
 #include <fstream>
 #include <string_view>
 
-#include "store/engine/engine.h"
+#include "store/engine/engine_options.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_check.h"
 #include "tools/dump/remains/chunked_file.h"

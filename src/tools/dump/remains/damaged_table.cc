@@ -9,7 +9,7 @@
 
 #include "common/sealed_record.h"
 #include "store/engine/added_tables.h"
-#include "store/engine/engine.h"
+#include "store/engine/engine_options.h"
 #include "store/engine/kv_kinds.h"
 #include "wal/keys.h"
 

@@ -11,6 +11,7 @@
 
 #include "datadir/former_clusters.h"
 #include "datadir/open.h"
+#include "store/engine/engine_options.h"
 #include "store/engine/identity_codec.h"
 #include "store/files/blob_file.h"
 #include "store/files/engine_files.h"
