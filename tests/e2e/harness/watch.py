@@ -47,8 +47,8 @@ class WatchStream:
     def _read(self):
         try:
             while True:
-                self._may_read.wait()
                 self._responses.put(next(self._call))
+                self._may_read.wait()
         except StopIteration:
             self._responses.put(None)
         except grpc.RpcError as error:
