@@ -16,6 +16,8 @@
 #include "store/records/session.h"
 
 #include "common/errors/reason.h"
+#include "store/files/rocksdb_status.h"
+#include "store/tables/bounded_iterator.h"
 #include "tools/dump/salvage/log_write.h"
 #include "tools/dump/salvage/merge_rights.h"
 #include "tools/support/progress.h"
@@ -393,15 +395,19 @@ class DoubtfulReplay {
   Status DoubtKeysOfLease(int64_t id, bool doubts_all, int64_t revisions) {
     RAFTKV_RETURN_IF_ERROR(Flush());
     const int64_t revision = draft_->kv()->revision();
-    RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> keys, draft_->kv()->LeaseKeys(id));
+    const std::string prefix = store::LeaseAttachmentKey(id, "");
+    store::Engine* const engine = draft_->engine();
+    const store::BoundedIterator it(engine->db(), engine->kv().get(),
+                                    KeySpan::OfKind(store::kLeaseKeyKind).to);
     bool makes_revision = false;
-    for (const std::string& key : keys) {
+    for (it->Seek(prefix); it->Valid() && it->key().starts_with(prefix); it->Next()) {
+      const std::string_view key = it->key().ToStringView().substr(prefix.size());
       RAFTKV_ASSIGN_OR_RETURN(const Unknown unknown, UnknownOfKey(key));
       if (unknown.all || doubts_all) RAFTKV_RETURN_IF_ERROR(DoubtKey(key, revision + revisions));
       makes_revision |= !unknown.all;
     }
     if (!makes_revision) doubts_.DoubtRevisionsAfter(revision);
-    return Status::Ok();
+    return store::FromRocksDb(it->status(), "reading the keys of a lease");
   }
 
   // Permissions that are in doubt must not keep out a write that the cluster took.
