@@ -109,6 +109,7 @@ void ActivityRecorder::ChangeCounts(const Sender& sender) {
   const std::lock_guard lock(clients_mutex_);
   if (connection.counts_ != nullptr) --connection.counts_->connections;
   connection.user_ = sender.user;
+  connection.last_key_ = connection.HolderFor(sender.user).client;
   connection.counts_ = clients_.Find(name);
   ++connection.counts_->connections;
 }

@@ -9,6 +9,8 @@
 #include <string_view>
 #include <utility>
 
+#include "common/shares/holder.h"
+
 namespace raftkv::server {
 
 struct ClientCounts {
@@ -26,7 +28,8 @@ class ClientConnection {
   ClientConnection(uint64_t number, std::string address, std::string_view certificate)
       : number_(number),
         address_(std::move(address)),
-        certificate_(certificate.substr(0, kNameBytesMax)) {}
+        certificate_(certificate.substr(0, kNameBytesMax)),
+        key_without_user_(ClientKey({}, certificate, address_.substr(0, address_.rfind(':')))) {}
   ~ClientConnection() {
     if (counts_ != nullptr) --counts_->connections;
   }
@@ -36,6 +39,13 @@ class ClientConnection {
     std::call_once(is_named_, [&] { program_ = user_agent.substr(0, kNameBytesMax); });
   }
 
+  // Returns who holds the shares of a call by `user`, which is empty without a login.
+  Holder HolderFor(std::string_view user) const {
+    return {user.empty() ? key_without_user_ : ClientKey(user, {}, {}), number_};
+  }
+  // Returns the same for the user of the last call, for work whose user is not known yet.
+  Holder holder() const { return {last_key_.load(std::memory_order_relaxed), number_}; }
+
  private:
   friend class ActivityRecorder;
   static constexpr size_t kNameBytesMax = 64;
@@ -43,6 +53,8 @@ class ClientConnection {
   const uint64_t number_;
   const std::string address_;
   const std::string certificate_;
+  const uint64_t key_without_user_;
+  std::atomic<uint64_t> last_key_{key_without_user_};
   std::once_flag is_named_;
   std::string program_;
   // Those of its last call. The recorder's shard for this connection guards them.

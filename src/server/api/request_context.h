@@ -10,7 +10,9 @@
 #include <string_view>
 
 #include "common/encoded_message.h"
+#include "common/shares/holder.h"
 #include "common/status.h"
+#include "server/activity/client_connection.h"
 #include "server/auth/credentials.h"
 #include "store/records/command.h"
 
@@ -21,7 +23,6 @@ class EncodedKeys;
 namespace raftkv::server {
 
 class CallTrace;
-class ClientConnection;
 
 // Counts the memory of a scan's answer until it is released, or this object is destroyed.
 class UnsentAnswer {
@@ -79,6 +80,12 @@ struct RequestContext {
   // Whether the gate has admitted a write without identifying its caller, although the client sent
   // credentials. The calls that a service makes for this write inherit the flag with the context.
   bool ignored_credentials = false;
+
+  // Returns whose share of scarce things the call uses.
+  Holder holder() const {
+    if (client == nullptr) return {0, connection};
+    return client->HolderFor(caller ? caller->user : std::string_view());
+  }
 };
 
 // Returns the context for what a member does by itself. It may do everything.
