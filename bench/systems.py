@@ -48,9 +48,10 @@ class System:
     """Nodes of one kind ("raftkv", "etcd" or "ceiling"); a context manager that starts and ends
     them."""
 
-    def __init__(self, kind, size, binaries, parent_dir=None, flags=()):
+    def __init__(self, kind, size, binaries, parent_dir=None, flags=(), open_files=None):
         self.kind, self.size, self._binaries = kind, size, binaries
         self._flags = flags
+        self._limit = ["prlimit", f"--nofile={open_files}", "--"] if open_files else []
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="raftkv-compare-", dir=parent_dir))
         self.nodes = [Node(f"n{i + 1}") for i in range(size)]
 
@@ -90,7 +91,7 @@ class System:
         return (self.directory / f"{node.name}.log").read_text(errors="replace")[-2000:]
 
     def start(self, node):
-        node.process = spawn(self._command(node), self.directory / f"{node.name}.log")
+        node.process = spawn(self._limit + self._command(node), self.directory / f"{node.name}.log")
 
     def kill(self, node):
         node.process.kill()

@@ -1,8 +1,6 @@
 """Renews a lease and times that, in a process of its own, so that it never waits for the benchmark's other work."""
 
 import concurrent.futures
-import multiprocessing
-import signal
 import threading
 import time
 from multiprocessing.connection import Connection
@@ -12,7 +10,7 @@ from harness.lease import Leases, Renewals
 from k8s import Failure
 from k8s.server import connect
 
-_PATIENCE_S = 120
+from strain.child import Child
 
 
 def _slowest_renewal(client: Client, lease: int, pause_s: float, stop: threading.Event) -> float:
@@ -31,7 +29,6 @@ def _slowest_renewal(client: Client, lease: int, pause_s: float, stop: threading
 
 
 def _run(addresses: list[str], ttl_s: int, pause_s: float, parent: Connection) -> None:
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # On Ctrl-C, the parent ends this process.
     clients, stop = list(map(connect, addresses)), threading.Event()
     lease = Leases(clients[0]).grant(ttl_s).ID
     for client in clients:
@@ -39,43 +36,22 @@ def _run(addresses: list[str], ttl_s: int, pause_s: float, parent: Connection) -
     threads = concurrent.futures.ThreadPoolExecutor(len(clients))
     results = [threads.submit(_slowest_renewal, client, lease, pause_s, stop) for client in clients]
     parent.send(lease)
-    try:
-        parent.recv()
-        stop.set()
-        parent.send(max(result.result() for result in results))
-    except Failure as error:
-        parent.send(error)
-    finally:
-        signal.raise_signal(signal.SIGKILL)  # A thread may wait for a member that has gone.
+    parent.recv()
+    stop.set()
+    parent.send(max(result.result() for result in results))
 
 
 class Renewer:
     """Grants a lease, and keeps renewing it at each of the addresses."""
 
     def __init__(self, addresses: list[str], ttl_s: int, pause_s: float) -> None:
-        context = multiprocessing.get_context("spawn")  # gRPC does not survive a fork.
-        self._pipe, theirs = context.Pipe()
-        self._process = context.Process(target=_run, args=(addresses, ttl_s, pause_s, theirs), daemon=True)
-        self._process.start()
-        theirs.close()
-        self.lease = int(self._receive())
-
-    def _receive(self) -> float:
-        if not self._pipe.poll(_PATIENCE_S):
-            raise Failure(f"the client that renews a lease has had no response for {_PATIENCE_S} s")
-        try:
-            message = self._pipe.recv()
-        except EOFError:
-            raise Failure("the process that renews a lease has died") from None
-        if isinstance(message, Failure):
-            raise message
-        return message
+        self._child = Child("the client that renews a lease", _run, addresses, ttl_s, pause_s)
+        self.lease = int(self._child.receive())
 
     def stop(self) -> float:
         """Waits for the renewals in progress, and returns the seconds that the slowest of all took."""
-        self._pipe.send("stop")
-        return self._receive()
+        self._child.send("stop")
+        return self._child.receive()
 
     def close(self) -> None:
-        self._process.kill()
-        self._process.join()
+        self._child.close()

@@ -27,6 +27,10 @@ class Load:
     burst_seconds: float
     fragment: bool
     generator: pathlib.Path  # raftkv-bench
+    ctl: pathlib.Path  # raftkvctl
+    scale: float
+    quiet_seconds: float  # for how long a quiet client measures
+    unpaged: int  # how many of the slow readers ask for all keys in one response
 
 
 @contextlib.contextmanager

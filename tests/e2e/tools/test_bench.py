@@ -304,10 +304,17 @@ def test_shapes_measures_every_row_in_every_state(tmp_path):
 @pytest.mark.deadline(200)
 def test_overload_measures_every_row_and_removes_its_data(tmp_path):
     out = script("overload", "--scale=0.001", "--systems=raftkv", "--dir", tmp_path, timeout_s=190)
-    rows = dict(re.findall(r"^\| (\w+: .+) \| ([\d,.]+) \|$", out, re.MULTILINE))
-    assert len(rows) == 24 and not list(tmp_path.iterdir()), out
+    rows = {title: float(figure.replace(",", ""))
+            for title, figure in re.findall(r"^\| ([\w-]+: .+) \| ([\d,.]+) \|$", out, re.MULTILINE)}
+    assert len(rows) == 92 and not list(tmp_path.iterdir()), out
     for title in ("delete: CPU of the leader, s", "expiry: peak memory, MiB", "burst: slowest renewal, s"):
-        assert float(rows[title].replace(",", "")) > 0, out
+        assert rows[title] > 0, out
+    for row, achieved in {"large-writes": "puts per second", "small-writes": "puts per second",
+                          "mass-expiry": "grants per second", "slow-readers": "MB read per second",
+                          "leaked-connections": "connections held at the end", "filling": "MB stored"}.items():
+        assert rows[f"{row}: careless {achieved}"] > 0, out
+        assert 0 < rows[f"{row}: quiet median, ms"] <= rows[f"{row}: quiet p99, ms"], out
+    assert rows["leaked-connections: careless connections held at the end"] < 3 * 1024, out
 
 
 def test_cores_measures_threads_and_locks():
