@@ -24,7 +24,7 @@ class WorkerPool {
 
   // Runs `work` on one of the threads. If the pool has stopped, runs it at once on the caller's
   // thread. Thread-safe. The queue is bounded by the number of requests let in
-  // (RaftLoopOptions::inflight_max).
+  // (RequestLimits::requests_max).
   void Post(std::function<void()> work);
 
   // Finishes what was posted, then ends the threads. Idempotent.

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/machine/memory_hold.h"
 #include "common/machine/memory_plan.h"
 
 namespace raftkv {
@@ -21,6 +22,25 @@ TEST(MemoryBudget, EachUseGetsWhatTheOthersLeaveButNeverNothing) {
   EXPECT_EQ(budget.RoomFor(MemoryBudget::kWrites), budget.pool_bytes() - 1000);
   budget.Add(MemoryBudget::kScans, 1 << 30);
   EXPECT_GT(budget.RoomFor(MemoryBudget::kWrites), 2u << 20);
+}
+
+TEST(MemoryBudget, AClientThatHoldsLittleGetsTheReserveWhileThatIsReallyFree) {
+  uint64_t held = 200 << 20;
+  MemoryBudget budget(256 << 20, 90 << 20, [&held] { return held; });
+  MemoryHold careless(&budget, MemoryBudget::kRequests);
+  careless.SetHolder({1, 1});
+  while (careless.TryResize(careless.bytes() + (1 << 20))) {
+  }
+  EXPECT_LE(careless.bytes(), budget.pool_bytes());
+  for (int round = 0; round < 10; ++round) {
+    MemoryHold quiet(&budget, MemoryBudget::kRequests);
+    quiet.SetHolder({2, 2});
+    EXPECT_TRUE(quiet.TryResize(3 << 20));
+    EXPECT_FALSE(quiet.TryResize(budget.reserve_bytes()));
+  }
+  EXPECT_EQ(budget.used(MemoryBudget::kRequests), careless.bytes());
+  held = 240 << 20;
+  EXPECT_FALSE(budget.TakeReserve({2, 2}, 3 << 20));
 }
 
 TEST(MemoryBudget, StopsLendingBeforeItWantsMemoryBack) {

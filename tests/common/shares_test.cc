@@ -101,8 +101,9 @@ TEST(FairQueue, TakesUnwantedItemsAndKeepsTheOrderOfTheRest) {
   FairQueue<int> queue;
   for (int i = 0; i < 6; ++i) queue.Push({1, 0}, 1, i);
   queue.Push({2, 0}, 1, 1);
-  EXPECT_THAT(queue.TakeWhile([](int item) { return item < 3; }), testing::ElementsAre(0, 1, 2, 1));
-  for (const int expected : {3, 4, 5}) EXPECT_EQ(queue.Pop(), expected);
+  EXPECT_THAT(queue.TakeIf([](int item) { return item % 3 < 2; }),
+              testing::ElementsAre(0, 1, 3, 4, 1));
+  for (const int expected : {2, 5}) EXPECT_EQ(queue.Pop(), expected);
   EXPECT_TRUE(queue.empty());
 }
 

@@ -66,9 +66,8 @@ SpillFile::~SpillFile() {
 }
 
 std::shared_ptr<const DeferredBytes> SpillFile::Write(std::string_view bytes) {
-  constexpr int kFilesMax = 256;  // the store needs descriptors too
-  has_failed_ =
-      has_failed_ || (size_ == 0 && space_->files_ >= kFilesMax) || !space_->Take(bytes.size());
+  has_failed_ = has_failed_ || (size_ == 0 && space_->files_ >= SpillSpace::kFilesMax) ||
+                !space_->Take(bytes.size());
   if (has_failed_) return nullptr;
   const auto offset = static_cast<off_t>(size_);
   if (size_ == 0 && !bytes.empty()) ++space_->files_;

@@ -29,7 +29,10 @@ class SpillSpace {
         reserve_bytes_(reserve_bytes),
         free_bytes_(std::move(free_bytes)) {}
 
+  static constexpr int kFilesMax = 256;  // the store needs descriptors too
+
   uint64_t used_bytes() const { return used_bytes_; }
+  int files() const { return files_; }
 
  private:
   friend class SpillFile;

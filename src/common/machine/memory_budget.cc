@@ -22,14 +22,41 @@ uint64_t MemoryBudget::RoomFor(Use use) const {
 }
 
 bool MemoryBudget::Take(Use use, uint64_t bytes, Rank rank) {
+  if (TryTake(use, bytes, rank)) return true;
+  CountRefusal(use);
+  return false;
+}
+
+bool MemoryBudget::TryTake(Use use, uint64_t bytes, Rank rank) {
   uint64_t before = used(use);
   do {
-    if (!Fits(use, before, bytes, rank)) {
-      CountRefusal(use);
-      return false;
-    }
+    if (!Fits(use, before, bytes, rank)) return false;
   } while (!used_[use].compare_exchange_weak(before, before + bytes, std::memory_order_relaxed));
   return true;
+}
+
+void MemoryBudget::Attribute(Holder holder, int64_t bytes) {
+  const MutexLock lock(&shares_mutex_);
+  if (bytes >= 0) return shares_.Add(holder, static_cast<uint64_t>(bytes));
+  shares_.Remove(holder, static_cast<uint64_t>(-bytes));
+}
+
+bool MemoryBudget::TakeReserve(Holder holder, uint64_t bytes) {
+  const MutexLock lock(&shares_mutex_);
+  // The reserve is not set aside, so the memory must really be free.
+  if (!shares_.MayUseReserve(holder, bytes, reserve_bytes(), reserve_used_) ||
+      bytes > HeadroomBytes()) {
+    return false;
+  }
+  reserve_used_ += bytes;
+  shares_.Add(holder, bytes);
+  return true;
+}
+
+void MemoryBudget::ReturnReserve(Holder holder, uint64_t bytes) {
+  const MutexLock lock(&shares_mutex_);
+  reserve_used_ -= bytes;
+  shares_.Remove(holder, bytes);
 }
 
 bool MemoryBudget::AddWrite(uint64_t command_bytes) {

@@ -4,6 +4,7 @@
 // large. Other work has a fixed share. What lasts for as long as clients like, such as connections
 // and leases, may take half of the limit, and the caches, the pool and the shares shrink to make
 // room for it (memory_plan.h). Connections and streams may also borrow memory that is really free.
+// When a use is full, clients that hold little may still take from a small reserve.
 // Nothing that members must compute alike depends on this.
 #pragma once
 
@@ -14,6 +15,9 @@
 #include <cstdint>
 #include <functional>
 #include <utility>
+
+#include "common/machine/mutex.h"
+#include "common/shares/share_ledger.h"
 
 namespace raftkv {
 
@@ -40,6 +44,8 @@ class MemoryBudget {
   enum Rank : uint8_t { kConnection = 12, kStream = 13, kRenewal = 14, kCall = 16, kProbe = 18 };
   // Requests and answers up to this size are never refused for the sake of larger ones.
   static constexpr size_t kSmallBytes = 32 << 10;
+  // A command is also in the log writer's batch, and then in that of the apply thread.
+  static constexpr uint64_t kCopiesOfAWrite = 3;
 
   // There is no limit.
   MemoryBudget() = default;
@@ -79,11 +85,21 @@ class MemoryBudget {
   uint64_t RoomFor(Use use) const;
   // Counts `bytes` if they fit. Otherwise it counts a refusal, and returns false.
   bool Take(Use use, uint64_t bytes, Rank rank = kCall);
+  // Does the same, but counts no refusal.
+  bool TryTake(Use use, uint64_t bytes, Rank rank);
   // Counts a write in progress, whether or not it fits, until RemoveWrite. Returns whether it fits.
   bool AddWrite(uint64_t command_bytes);
   void RemoveWrite(uint64_t command_bytes);
   // Replaces the count of a use that is measured from time to time.
   void Set(Use use, uint64_t bytes) { used_[use].store(bytes, std::memory_order_relaxed); }
+
+  // Notes that `holder` has so many bytes more, or fewer, of what the uses count.
+  void Attribute(Holder holder, int64_t bytes);
+  // Returns whether `holder` may have `bytes` that don't fit their use, and if so attributes them.
+  // The caller counts them in their use as well.
+  bool TakeReserve(Holder holder, uint64_t bytes);
+  void ReturnReserve(Holder holder, uint64_t bytes);
+  uint64_t reserve_bytes() const { return limit_bytes_ / 32; }
 
   uint64_t lasting_bytes() const {
     return used(kClients) + used(kLeases) + used(kUsers) + used(kTokens);
@@ -111,8 +127,6 @@ class MemoryBudget {
 
  private:
   static constexpr uint64_t kUnlimitedBytes = uint64_t{1} << 60;
-  // A command is also in the log writer's batch, and then in that of the apply thread.
-  static constexpr uint64_t kCopiesOfAWrite = 3;
 
   bool Fits(Use use, uint64_t before, uint64_t bytes, Rank rank);
   // Does the same for kClients, for which `room` is planned. Borrows more if it can.
@@ -131,6 +145,9 @@ class MemoryBudget {
   std::atomic<uint64_t> small_write_bytes_{0};  // a part of kWrites, and near it in memory
   std::array<std::atomic<uint64_t>, kUses> used_{};
   std::atomic<uint64_t> lent_bytes_{0};  // what kClients has borrowed beyond its planned room
+  Mutex shares_mutex_;
+  ShareLedger shares_ RAFTKV_GUARDED_BY(shares_mutex_);
+  uint64_t reserve_used_ RAFTKV_GUARDED_BY(shares_mutex_) = 0;
 };
 
 // For parts that are used outside a node.

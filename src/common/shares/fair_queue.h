@@ -44,27 +44,33 @@ class FairQueue {
     Connection& connection = client.waiting.Next();
     clients_.Charge(&client);
     client.waiting.Charge(&connection);
-    T item = TakeFirst(&connection);
+    T item = std::move(connection.waiting.front().item);
+    connection.waiting.pop_front();
+    --size_;
     Reorder(&client, &connection);
     Reorder(&client);
     return item;
   }
 
-  // Removes each connection's items for as long as `is_unwanted` holds, and returns them.
+  // Removes the items for which `is_unwanted` holds, and returns them.
   template <typename Predicate>
-  std::vector<T> TakeWhile(Predicate is_unwanted) {
+  std::vector<T> TakeIf(Predicate is_unwanted) {
     std::vector<T> taken;
     for (auto client = clients_.flows.begin(); client != clients_.flows.end();) {
       Client& owner = (client++)->second;
       for (auto it = owner.waiting.flows.begin(); it != owner.waiting.flows.end();) {
         Connection& connection = (it++)->second;
         const size_t before = taken.size();
-        while (!connection.waiting.empty() && is_unwanted(connection.waiting.front().item))
-          taken.push_back(TakeFirst(&connection));
+        connection.waiting.remove_if([&](Item& each) {
+          if (!is_unwanted(each.item)) return false;
+          taken.push_back(std::move(each.item));
+          return true;
+        });
         if (taken.size() > before) Reorder(&owner, &connection);
       }
       Reorder(&owner);
     }
+    size_ -= taken.size();
     return taken;
   }
 
@@ -124,12 +130,6 @@ class FairQueue {
 
   static const Item& FrontOf(const Client& client) { return client.waiting.Next().waiting.front(); }
 
-  T TakeFirst(Connection* connection) {
-    T item = std::move(connection->waiting.front().item);
-    connection->waiting.pop_front();
-    --size_;
-    return item;
-  }
   static void Reorder(Client* client, Connection* connection) {
     if (connection->waiting.empty()) return client->waiting.Remove(connection);
     client->waiting.Place(connection, connection->waiting.front().cost);

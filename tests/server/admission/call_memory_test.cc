@@ -5,6 +5,7 @@
 #include <random>
 #include <string>
 
+#include "server/api/admission/lease_room.h"
 #include "server/api/admission/parse_request.h"
 #include "server/api/admission/txn_excerpt.h"
 #include "server/api/admission/wire_fields.h"
@@ -41,6 +42,20 @@ void FillWithFaults(std::mt19937* random, int levels, TxnRequest* txn) {
 std::string VerdictOn(const TxnRequest& txn, int ops_max) {
   const Status fields = CheckFields(txn);
   return (fields.ok() ? store::Validate(txn, ops_max) : fields).ToString();
+}
+
+TEST(LeaseRoom, AnotherClientStillGetsLeasesWhenOneHasTakenAll) {
+  MemoryBudget budget(64 << 20, 0, [] { return 0; });
+  LeaseRoom room(&budget);
+  const auto take_all = [&room](uint64_t client) {
+    uint64_t bytes = 0;
+    while (room.Take(client, 1024)) bytes += 1024;
+    return bytes;
+  };
+  EXPECT_EQ(take_all(1), budget.LastingShare(MemoryBudget::kLeases));
+  EXPECT_EQ(take_all(2), 128U << 10);
+  EXPECT_EQ(take_all(1), 0U);
+  EXPECT_EQ(take_all(3), 64U << 10);
 }
 
 TEST(TxnExcerpt, IsRefusedAsTheWholeTransactionWouldBe) {

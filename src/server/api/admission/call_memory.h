@@ -38,6 +38,11 @@ class CallMemory {
         renewal_(admission.budget, MemoryBudget::kRenewals),
         request_(admission.budget, MemoryBudget::kRequests) {}
 
+  // Says whose call it is, so that a client that holds little may use the reserve. Call it first.
+  void SetHolder(Holder holder) {
+    call_.SetHolder(holder);
+    request_.SetHolder(holder);
+  }
   // Counts the call itself.
   bool Open();
   // Counts a request in place of the previous one, and parses it as ParseGrpcRequest does. Of a large

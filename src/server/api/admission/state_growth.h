@@ -10,40 +10,50 @@
 #include "common/status.h"
 #include "revisions.pb.h"
 #include "rpc.pb.h"
+#include "server/api/admission/lease_room.h"
 #include "server/api/call_rights.h"
+#include "server/api/request_context.h"
 
 namespace raftkv::server {
 
 // What a lease takes in a LeaseKeeper. Followers count it too, because each may have to lead.
 inline constexpr uint64_t kLeaseMemoryBytes = 64;
 
-inline Status AdmitLeases(uint64_t leases, MemoryBudget* budget) {
-  if (leases == 0 || budget->Take(MemoryBudget::kLeases, leases * kLeaseMemoryBytes))
+// Says where a request's growth is counted, and for whom.
+struct Growth {
+  MemoryBudget* budget;
+  LeaseRoom* leases;
+  const RequestContext& context;
+};
+
+inline Status AdmitLeases(uint64_t leases, const Growth& growth) {
+  if (leases == 0 ||
+      growth.leases->Take(growth.context.holder().client, leases * kLeaseMemoryBytes))
     return Status::Ok();
   return {Code::kResourceExhausted,
           "raftkv: this member's memory limit has no room for more leases; revoke some, let keys "
           "share a lease, or give it more memory"};
 }
 
-inline Status AdmitGrowth(const google::protobuf::Message& /*request*/, MemoryBudget* /*budget*/) {
+inline Status AdmitGrowth(const google::protobuf::Message& /*request*/, const Growth& /*growth*/) {
   return Status::Ok();
 }
 
 inline Status AdmitGrowth(const etcdserverpb::LeaseGrantRequest& /*request*/,
-                          MemoryBudget* budget) {
-  return AdmitLeases(1, budget);
+                          const Growth& growth) {
+  return AdmitLeases(1, growth);
 }
 
-inline Status AdmitGrowth(const raftkvpb::CopyRequest& request, MemoryBudget* budget) {
-  return AdmitLeases(request.leases().size(), budget);
+inline Status AdmitGrowth(const raftkvpb::CopyRequest& request, const Growth& growth) {
+  return AdmitLeases(request.leases().size(), growth);
 }
 
 template <typename Request>
   requires kIsOneOf<Request, etcdserverpb::AuthUserAddRequest, etcdserverpb::AuthRoleAddRequest,
                     etcdserverpb::AuthUserGrantRoleRequest,
                     etcdserverpb::AuthRoleGrantPermissionRequest>
-Status AdmitGrowth(const Request& request, MemoryBudget* budget) {
-  if (budget->Take(MemoryBudget::kUsers, request.SpaceUsedLong())) return Status::Ok();
+Status AdmitGrowth(const Request& request, const Growth& growth) {
+  if (growth.budget->Take(MemoryBudget::kUsers, request.SpaceUsedLong())) return Status::Ok();
   return {Code::kResourceExhausted,
           "raftkv: this member's memory limit has no room for more users, roles or permissions; "
           "delete some, or give it more memory"};
