@@ -21,7 +21,7 @@ raftkv_library(raftkv_server_decoders
 raftkv_library(raftkv_replica
   SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc
           replica/replica_members.cc replica/replica_reads.cc replica/round_pacer.cc replica/send_pacer.cc
-          replica/replica_forwards.cc replica/succession.cc replica/backlog.cc lease/lease_backlog.cc
+          replica/replica_forwards.cc replica/succession.cc replica/backlog.cc replica/request_shares.cc replica/write_window.cc lease/lease_backlog.cc
           watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc watch/large_revision.cc
           watch/watch_hub.cc watch/watch_hub_catch_up.cc watch/watch_hub_events.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
@@ -56,6 +56,7 @@ raftkv_library(raftkv_server
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
     grpc/stall_timer.cc net/connection_room.cc node/memory_keeper.cc
     api/admission/call_memory.cc api/admission/parse_request.cc api/admission/txn_excerpt.cc api/admission/wire_fields.cc
+    api/admission/lease_room.cc
     loop/lease_loop.cc loop/raft_loop.cc loop/watch_loop.cc
     metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc metrics/part_metrics.cc
     metrics/peer_metrics.cc

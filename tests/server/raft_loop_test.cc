@@ -279,7 +279,7 @@ TEST_F(RaftLoopTest, AReadsOwnTimeoutIsKept) {
 }
 
 TEST_F(RaftLoopTest, TooManyRequestsAreRefusedAtOnceAndRoomComesBack) {
-  options_.inflight_max = 2;
+  options_.requests.requests_max = 2;
   auto node = std::make_unique<LoopNode>(dir_, 3, options_);
   auto first = node->Put("a", "v");
   auto second = node->Put("b", "v");

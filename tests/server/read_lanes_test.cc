@@ -53,7 +53,7 @@ class ReadLanesTest : public testing::Test {
       unblocked_.wait();
       return Status::Ok();
     };
-    lanes_.Run({.connection = 99}, /*is_large=*/true, read, [](const Status&) {});
+    lanes_.Run({.holder = {1, 99}}, /*is_large=*/true, read, [](const Status&) {});
   }
 
   void AwaitScans(size_t count) {
@@ -66,7 +66,7 @@ class ReadLanesTest : public testing::Test {
   std::atomic<bool> client_left_{false};
   std::latch unblocked_{1};
   WorkerPool tries_{1, "tries"};
-  ReadLanes lanes_{&tries_, {.client_waiting_max = 100}};
+  ReadLanes lanes_{&tries_, {.connection_waiting_max = 100}};
 };
 
 TEST_F(ReadLanesTest, ASmallReadOvertakesLargeOnes) {
@@ -85,7 +85,7 @@ TEST_F(ReadLanesTest, ConnectionsTakeTurnsAtTries) {
   std::string order;
   for (const char connection : std::string("aaaabc")) {
     lanes_.Run(
-        {.connection = static_cast<uint64_t>(connection)}, /*is_large=*/false,
+        {.holder = {1, static_cast<uint64_t>(connection)}}, /*is_large=*/false,
         [](const store::MayGoOn&) { return Status::Ok(); },
         [&order, connection](const Status&) { order += connection; });
   }
@@ -96,10 +96,10 @@ TEST_F(ReadLanesTest, ConnectionsTakeTurnsAtTries) {
 
 TEST_F(ReadLanesTest, ScansEndBesideEndlessOnes) {
   std::vector<std::future<Outcome>> endless(8);
-  for (auto& each : endless) each = Start({.connection = 1}, kEndless);
+  for (auto& each : endless) each = Start({.holder = {1, 1}}, kEndless);
   AwaitScans(8);
-  EXPECT_EQ(Start({.connection = 1}, 10 * kSliceKeys).get().keys, kTryKeys + 10 * kSliceKeys);
-  EXPECT_EQ(Start({.connection = 2}, 50 * kSliceKeys).get().keys, kTryKeys + 50 * kSliceKeys);
+  EXPECT_EQ(Start({.holder = {1, 1}}, 10 * kSliceKeys).get().keys, kTryKeys + 10 * kSliceKeys);
+  EXPECT_EQ(Start({.holder = {1, 2}}, 50 * kSliceKeys).get().keys, kTryKeys + 50 * kSliceKeys);
   lanes_.Stop();
   for (auto& each : endless) EXPECT_EQ(each.get().status, ErrStopped());
   EXPECT_EQ(Start({}, 1).get().status, ErrStopped());
@@ -150,21 +150,21 @@ TEST_F(ReadLanesTest, ARunningScanEndsWithItsSliceOnceItsClientHasLeft) {
 
 TEST_F(ReadLanesTest, OnlyNewScansAreRefused) {
   BlockScans();
-  for (size_t i = 0; i < ScanLimits().client_places + 100; ++i) Start({}, kSliceKeys);
+  for (size_t i = 0; i < ScanLimits().connection_places + 100; ++i) Start({}, kSliceKeys);
   EXPECT_EQ(Start({}, kSliceKeys).get().status.code(), Code::kUnavailable);
   EXPECT_TRUE(Start({}, 10).get().status.ok());
   std::future<Outcome> continued = Start({.continues_scan = true}, kSliceKeys);
-  AwaitScans(ScanLimits().client_places + 102);
+  AwaitScans(ScanLimits().connection_places + 102);
   unblocked_.count_down();
   EXPECT_TRUE(continued.get().status.ok());
 }
 
 TEST_F(ReadLanesTest, AnUnsentAnswerHoldsBackTheScansOfItsConnection) {
   std::shared_ptr<UnsentAnswer> unsent;
-  const size_t bytes = ScanLimits().client_unsent_bytes_max;
-  EXPECT_TRUE(Start({.connection = 1, .unsent_answer = &unsent}, 1, bytes).get().status.ok());
-  std::future<Outcome> held = Start({.connection = 1}, kSliceKeys);
-  EXPECT_TRUE(Start({.connection = 2}, kSliceKeys).get().status.ok());
+  const size_t bytes = ScanLimits().connection_unsent_bytes_max;
+  EXPECT_TRUE(Start({.holder = {1, 1}, .unsent_answer = &unsent}, 1, bytes).get().status.ok());
+  std::future<Outcome> held = Start({.holder = {1, 1}}, kSliceKeys);
+  EXPECT_TRUE(Start({.holder = {1, 2}}, kSliceKeys).get().status.ok());
   EXPECT_EQ(lanes_.stats().unsent_bytes, bytes);
   EXPECT_EQ(lanes_.stats().waiting, 1);
   unsent->Release(1000);

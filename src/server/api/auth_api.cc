@@ -91,21 +91,21 @@ void AuthApi::Status(etcdserverpb::AuthStatusRequest /*request*/, const RequestC
 
 // Catches up with the cluster first, so that a new password works on every member as soon as the
 // change was confirmed.
-void AuthApi::Authenticate(etcdserverpb::AuthenticateRequest request,
-                           const RequestContext& /*context*/,
+void AuthApi::Authenticate(etcdserverpb::AuthenticateRequest request, const RequestContext& context,
                            Done<etcdserverpb::AuthenticateResponse> done) {
   if (raftkv::Status status = path_->CheckVoting(); !status.ok()) {
     done(std::move(status), {});
     return;
   }
-  path_->Barrier(ReadNeeds::kRights, [this, request = std::move(request),
-                                      done = std::move(done)](raftkv::Status confirmed) {
+  auto log_in = [this, request = std::move(request),
+                 done = std::move(done)](raftkv::Status confirmed) {
     if (!confirmed.ok()) {
       done(std::move(confirmed), {});
       return;
     }
     readers_->Post([this, request, done] { LogIn(request, done); });
-  });
+  };
+  path_->Barrier(ReadNeeds::kRights, std::move(log_in), /*timeout=*/{}, context.holder());
 }
 
 void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request,

@@ -174,8 +174,8 @@ Status Gate::Decide(const RequestRules& rules, RequestContext* context,
 void Gate::DecideAfterCatchUp(const RequestRules& rules, RequestContext* context,
                               std::shared_ptr<const Message> request,
                               std::function<void(const Status&)> then) const {
-  CatchUp([this, &rules, context, request = std::move(request),
-           then = std::move(then)](const Status& caught_up) {
+  CatchUp(context->holder(), [this, &rules, context, request = std::move(request),
+                              then = std::move(then)](const Status& caught_up) {
     then(caught_up.ok() ? Decide(rules, context, *request) : caught_up);
   });
 }
@@ -254,7 +254,7 @@ std::string Gate::TokenFor(const RequestContext& context) const {
   return parts_.logins->TokenFor(*parts_.store->auth(), *context.caller);
 }
 
-void Gate::CatchUp(std::function<void(const Status&)> then) const {
+void Gate::CatchUp(Holder holder, std::function<void(const Status&)> then) const {
   if (const Status status = parts_.path->CheckVoting(); !status.ok()) {
     // A new leader may have overwritten the entry that has_replayed_rights waits for. So a learner
     // catches up in the background, which opens the gate for later calls.
@@ -267,10 +267,11 @@ void Gate::CatchUp(std::function<void(const Status&)> then) const {
     return;
   }
   // Checking a token may take too long for the event loop, on which the barrier ends.
-  parts_.path->Barrier(ReadNeeds::kSettings, [this, then = std::move(then)](const Status& status) {
+  const auto go_on = [this, then = std::move(then)](const Status& status) {
     if (status.ok()) knows_rights_ = true;
     parts_.readers->Post([then, status] { then(status); });
-  });
+  };
+  parts_.path->Barrier(ReadNeeds::kSettings, go_on, /*timeout=*/{}, holder);
 }
 
 void Gate::Audit(const CallKind& kind, const RequestContext& context, std::string keys,

@@ -75,7 +75,7 @@ class Gate {
 
   // Calls `then` on another thread when this member has applied the changes of rights committed
   // before this call. Learners may be far behind, so they don't wait, and call `then` at once.
-  void CatchUp(std::function<void(const Status&)> then) const;
+  void CatchUp(Holder holder, std::function<void(const Status&)> then) const;
 
   // Identifies the caller when a stream opens. The stream then stays logged in even if its token
   // expires, until the user's password changes. Does nothing if the caller is known, or can't be

@@ -90,9 +90,7 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
   const auto shared = std::make_shared<const Request>(std::move(request));
   // The check may wait for a long time. If the client has left by then, nothing is deleted.
   lanes_->Run(
-      {.connection = context.connection,
-       .client_left = context.client_left,
-       .trace = context.trace},
+      {.holder = context.holder(), .client_left = context.client_left, .trace = context.trace},
       /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {
         store::DeleteLimits limits;

@@ -62,9 +62,10 @@ template <typename Api, typename Request, typename Response>
 Method NodeApi::Unary(std::string_view path, GatewayPaths gateway_paths, unsigned use, Api* api,
                       void (Api::*method)(Request, const RequestContext&, Done<Response>)) {
   const CallKind kind{path, (use & kChange) != 0};
-  const auto serve = [api, method, budget = memory_](Request request, const RequestContext& context,
-                                                     Done<Response> done) {
-    if (Status room = AdmitGrowth(request, budget); !room.ok()) return done(std::move(room), {});
+  const auto serve = [this, api, method](Request request, const RequestContext& context,
+                                         Done<Response> done) {
+    if (Status room = AdmitGrowth(request, {memory_, &lease_room_, context}); !room.ok())
+      return done(std::move(room), {});
     (api->*method)(std::move(request), context, std::move(done));
   };
   const auto check_and_serve = [this, kind, use, serve](ServerCall* call) {
@@ -165,12 +166,9 @@ Status NodeApi::CheckReads(std::chrono::milliseconds patience) const {
   const auto range_served = std::make_shared<std::promise<void>>();
   const std::future<void> served[] = {key_served->get_future(), range_served->get_future()};
   readers_->Post([key_served] { key_served->set_value(); });
-  // The probe takes its own turn, so that it does not wait behind one client's reads. gRPC numbers
-  // its connections up from 1, and HTTP down from the largest number.
-  constexpr uint64_t kProbeConnection = UINT64_MAX / 2;
+  // The member counts as a client of its own, so the probe does not wait behind another's reads.
   lanes_->Run(
-      {.connection = kProbeConnection}, /*is_large=*/false,
-      [](const store::MayGoOn&) { return Status::Ok(); },
+      ReadOrigin(), /*is_large=*/false, [](const store::MayGoOn&) { return Status::Ok(); },
       [range_served](const Status&) { range_served->set_value(); });
   for (const std::future<void>& each : served) {
     if (each.wait_until(now + patience) == std::future_status::ready) continue;

@@ -6,6 +6,7 @@
 #include "common/machine/memory_budget.h"
 #include "common/membership.h"
 #include "common/worker_pool.h"
+#include "server/api/admission/lease_room.h"
 #include "server/api/alarms.h"
 #include "server/api/auth_api.h"
 #include "server/api/cluster_api.h"
@@ -118,6 +119,7 @@ class NodeApi {
   WorkerPool* const readers_;
   ReadLanes* const lanes_;
   MemoryBudget* const memory_;
+  LeaseRoom lease_room_{memory_};
   const bool sends_etcd_snapshots_;
   CallMetrics calls_;
   ActivityRecorder recorder_;

@@ -30,6 +30,16 @@ void ReadLanes::Prepare(store::EncodedKeys* encoded) const {
     encoded->SpillTo(spill_, memory_->pool_bytes() / 4);
 }
 
+// Answers that clients read slowly would otherwise fill the memory, and stop everybody's scans.
+void ReadLanes::SpillIfCrowded(const ReadOrigin& origin) const {
+  if (IfSpilling(origin.encoded_keys) == nullptr) return;
+  const std::lock_guard lock(mutex_);
+  if (!scheduler_.is_crowded()) return;
+  // The files are scarce too. The last ones are for answers that are too large for the memory.
+  const int eighths = scheduler_.MayBorrowSlice(origin.holder) ? 7 : 5;
+  if (spill_->files() < SpillSpace::kFilesMax / 8 * eighths) origin.encoded_keys->SpillAtOnce();
+}
+
 void ReadLanes::CountRefusal() {
   const std::lock_guard lock(mutex_);
   ++too_large_;
@@ -41,9 +51,8 @@ void ReadLanes::Run(Job job) {
   if (job.is_large) return AddScan(std::move(job));
   {
     const std::lock_guard lock(tries_mutex_);
-    std::deque<Job>& queue = untried_[job.origin.connection];
-    if (queue.empty()) untried_order_.push_back(job.origin.connection);
-    queue.push_back(std::move(job));
+    const Holder holder = job.origin.holder;
+    untried_.Push(holder, /*cost=*/1, std::move(job));
   }
   tries_->Post([this] { Try(TakeNextTry()); });
 }
@@ -52,16 +61,7 @@ void ReadLanes::Run(Job job) {
 
 ReadLanes::Job ReadLanes::TakeNextTry() {
   const std::lock_guard lock(tries_mutex_);
-  const auto queue = untried_.find(untried_order_.front());
-  untried_order_.pop_front();
-  Job job = std::move(queue->second.front());
-  queue->second.pop_front();
-  if (queue->second.empty()) {
-    untried_.erase(queue);
-  } else {
-    untried_order_.push_back(queue->first);
-  }
-  return job;
+  return untried_.Pop();
 }
 
 void ReadLanes::Try(Job job) {
@@ -86,7 +86,7 @@ void ReadLanes::AddScan(Job job) {
   std::unique_lock lock(mutex_);
   const Status wanted = CheckWanted(job);
   const StatusOr<ScanId> id =
-      wanted.ok() ? scheduler_.Add(job.origin.connection, !job.origin.continues_scan) : wanted;
+      wanted.ok() ? scheduler_.Add(job.origin.holder, !job.origin.continues_scan) : wanted;
   if (id.ok()) {
     scans_[*id].job = std::move(job);
     GiveTurns();
@@ -165,8 +165,11 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
   SliceMeter meter(limits_);
   Status wanted = CheckWanted(job);
   bool has_place = true;
+  bool has_begun = false;
   const auto may_go_on = [&](const store::ScanWork& work) {
+    if (!std::exchange(has_begun, true)) SpillIfCrowded(job.origin);
     if (has_place && wanted.ok() && meter.EndsSlice(work)) {
+      SpillIfCrowded(job.origin);
       const size_t bytes = MemoryOf(job, work);
       // An answer that can't go to a file, as on a full disk, may borrow memory that is free.
       const bool may_borrow =
@@ -197,7 +200,7 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
   // The job points into its call, which `done` ends. So CancelUnwanted must not see it any more.
   const Job ended = std::exchange(scan->job, {});
   std::shared_ptr<UnsentAnswer> token =
-      CountAnswer(id, ended.origin.connection, wanted.ok() ? answer_bytes : 0);
+      CountAnswer(id, ended.origin.holder, wanted.ok() ? answer_bytes : 0);
   lock.unlock();
   if (ended.origin.unsent_answer != nullptr) ended.origin.unsent_answer->swap(token);
   // This encodes the answer, which is large work too. So it is part of the last slice.
@@ -230,27 +233,27 @@ bool ReadLanes::Pause(ScanThread* self, ScanId id, size_t gathered_bytes) {
 
 class ReadLanes::CountedAnswer final : public UnsentAnswer {
  public:
-  CountedAnswer(ReadLanes* lanes, uint64_t connection, size_t bytes)
-      : lanes_(lanes), connection_(connection), bytes_(bytes) {}
+  CountedAnswer(ReadLanes* lanes, Holder holder, size_t bytes)
+      : lanes_(lanes), holder_(holder), bytes_(bytes) {}
   ~CountedAnswer() override { CountedAnswer::Release(SIZE_MAX); }
 
   void Release(size_t bytes) override {
     const std::lock_guard lock(lanes_->mutex_);
     const size_t released = std::min(bytes, bytes_);
     bytes_ -= released;
-    lanes_->scheduler_.OnSent(connection_, released);
+    lanes_->scheduler_.OnSent(holder_, released);
     lanes_->GiveTurns();
   }
 
  private:
   ReadLanes* const lanes_;
-  const uint64_t connection_;
+  const Holder holder_;
   size_t bytes_;  // that still count; guarded by the mutex of `lanes_`
 };
 
-std::shared_ptr<UnsentAnswer> ReadLanes::CountAnswer(ScanId id, uint64_t connection, size_t bytes) {
+std::shared_ptr<UnsentAnswer> ReadLanes::CountAnswer(ScanId id, Holder holder, size_t bytes) {
   scheduler_.OnAnswer(id, bytes);
-  return std::make_shared<CountedAnswer>(this, connection, bytes);
+  return std::make_shared<CountedAnswer>(this, holder, bytes);
 }
 
 void ReadLanes::EndAbandonedScans() {

@@ -1,7 +1,7 @@
 // Runs reads of ranges, so that small ones never wait behind large ones.
 //
 // Nothing in a request says how large a range is. So every read is first tried with a small budget.
-// Connections take turns at these tries. A read that exceeds the budget begins again as a scan, which
+// Clients take turns at these tries. A read that exceeds the budget begins again as a scan, which
 // runs in slices when the scheduler (server/scan/scan_scheduler.h) gives it a turn.
 //
 // A scan is an ordinary function, so it needs a thread of its own to be paused in the middle.
@@ -12,7 +12,6 @@
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -23,6 +22,7 @@
 #include <vector>
 
 #include "common/files/spill_files.h"
+#include "common/shares/fair_queue.h"
 #include "common/status.h"
 #include "common/worker_pool.h"
 #include "server/activity/call_trace.h"
@@ -35,7 +35,7 @@ namespace raftkv::server {
 
 // Holds the fields of a RequestContext that the lanes need.
 struct ReadOrigin {
-  uint64_t connection = 0;
+  Holder holder;
   const std::atomic<bool>* client_left = nullptr;
   std::shared_ptr<UnsentAnswer>* unsent_answer = nullptr;
   bool continues_scan = false;
@@ -44,7 +44,7 @@ struct ReadOrigin {
   bool is_grpc = false;
 
   static ReadOrigin Of(const RequestContext& context) {
-    return {context.connection,     context.client_left,  context.unsent_answer,
+    return {context.holder(),       context.client_left,  context.unsent_answer,
             context.continues_scan, context.encoded_keys, context.trace,
             context.is_grpc};
   }
@@ -123,6 +123,7 @@ class ReadLanes {
 
   Status CheckWanted(const Job& job) const;
   void Prepare(store::EncodedKeys* encoded) const;
+  void SpillIfCrowded(const ReadOrigin& origin) const;
   void CountRefusal();
   Job TakeNextTry();
   void Try(Job job);
@@ -132,7 +133,7 @@ class ReadLanes {
   bool RunScan(ScanThread* self, ScanId id, Scan* scan);
   bool Pause(ScanThread* self, ScanId id, size_t gathered_bytes);
   // These three need the mutex.
-  std::shared_ptr<UnsentAnswer> CountAnswer(ScanId id, uint64_t connection, size_t bytes);
+  std::shared_ptr<UnsentAnswer> CountAnswer(ScanId id, Holder holder, size_t bytes);
   void CancelUnwanted();
   void GiveTurns();
 
@@ -143,8 +144,7 @@ class ReadLanes {
   SpillSpace* spill_ = nullptr;
 
   std::mutex tries_mutex_;
-  std::map<uint64_t, std::deque<Job>> untried_;  // by connection
-  std::deque<uint64_t> untried_order_;           // those connections, in the order of their turns
+  FairQueue<Job> untried_;
 
   mutable std::mutex mutex_;
   ScanScheduler scheduler_;
@@ -154,7 +154,8 @@ class ReadLanes {
   uint64_t too_large_ = 0;  // reads that were refused after they had begun
   int64_t last_too_large_s_ = 0;
   int64_t counted_bytes_ = 0;  // in `memory_`
-  WorkerPool threads_{limits_.short_places + limits_.long_places, "scanner"};
+  WorkerPool threads_{limits_.short_places + limits_.long_places + 2 * limits_.reserve_places,
+                      "scanner"};
 };
 
 template <typename Read, typename Then>

@@ -26,7 +26,7 @@ void RequestPath::FillHeader(etcdserverpb::ResponseHeader* header) const {
 }
 
 void RequestPath::Barrier(ReadNeeds needs, std::function<void(Status)> done,
-                          std::chrono::milliseconds timeout) {
+                          std::chrono::milliseconds timeout, Holder holder) {
   // Asks after the barrier, so that a member that starts late finds the raise in the log.
   auto raise_if_awaited = [this, done = std::move(done)](Status confirmed) {
     const store::AppliedRecord applied = store_->applied();
@@ -35,12 +35,12 @@ void RequestPath::Barrier(ReadNeeds needs, std::function<void(Status)> done,
       return;
     }
     const std::string body = RaiseAfterRestore(applied, static_cast<int64_t>(WallClockMs()));
-    raft_loop_->Write(
-        store::EncodeCommand(store::CommandType::kRaiseRevision, NextRequestId(), {}, body,
-                             ToLog(OwnContext().caller)),
-        [done](store::ApplyResult&& result) { done(std::move(result.status)); }, /*internal=*/true);
+    raft_loop_->Write(store::EncodeCommand(store::CommandType::kRaiseRevision, NextRequestId(), {},
+                                           body, ToLog(OwnContext().caller)),
+                      [done](store::ApplyResult&& result) { done(std::move(result.status)); },
+                      {Claim::kOwn});
   };
-  raft_loop_->ReadBarrier(std::move(raise_if_awaited), timeout, /*internal=*/false, needs);
+  raft_loop_->ReadBarrier(std::move(raise_if_awaited), timeout, /*internal=*/false, needs, holder);
 }
 
 Status RequestPath::CheckApplicable(store::CommandType type, std::string_view command) {

@@ -70,7 +70,7 @@ class RequestPath {
   // before the call. In a cluster that was just restored, it first has the revision raised. `timeout`
   // is as for RaftLoop::ReadBarrier.
   void Barrier(ReadNeeds needs, std::function<void(Status)> done,
-               std::chrono::milliseconds timeout = {});
+               std::chrono::milliseconds timeout = {}, Holder holder = {});
 
   Health health() const { return raft_loop_->health(); }
   // Returns whether a call must wait with AwaitStart: for the replay of the log, or for the first
@@ -80,7 +80,7 @@ class RequestPath {
            (context.requires_leader && raft_loop_->awaits_first_leader());
   }
   void AwaitStart(const RequestContext& context, std::function<void(Status)> done) {
-    raft_loop_->AwaitStart(context.requires_leader, std::move(done));
+    raft_loop_->AwaitStart(context.requires_leader, std::move(done), context.holder());
   }
 
   // Returns the error for requests that only voting members serve, or OK.
@@ -135,8 +135,8 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
     return;
   }
   EnterPhase(context.trace, Phase::kCommit);
-  raft_loop_->Write(std::move(command), [this, trace = context.trace,
-                                         done = std::move(done)](store::ApplyResult&& result) {
+  auto respond = [this, trace = context.trace,
+                  done = std::move(done)](store::ApplyResult&& result) {
     if (trace != nullptr && result.committed_at != CallTrace::Clock::time_point())
       trace->Enter(Phase::kApply, result.committed_at);
     if (!result.status.ok()) {
@@ -153,7 +153,12 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
     }
     FillHeader(response->mutable_header());
     done(Status::Ok(), std::move(*response));
-  });
+  };
+  // A lock's key that is removed late, or never, harms whoever gets the lock next.
+  const Claim claim =
+      context.leaves_queue ? Claim{Claim::kOwn} : Claim::ForWrite(type, context.holder());
+  raft_loop_->Write(std::move(command), std::move(respond), claim, /*only_in=*/{},
+                    /*ends_at_commit=*/false, context.client_left);
 }
 
 template <typename Response>
@@ -205,6 +210,7 @@ void RequestPath::Read(bool serializable, Reading<Response> reading) {
     return;
   }
   EnterPhase(shared->origin.trace, Phase::kReadIndex);
+  const Holder holder = shared->origin.holder;
   auto ready = [this, shared = std::move(shared)](Status confirmed) {
     if (confirmed.ok()) {
       ReadNow(shared);
@@ -213,9 +219,10 @@ void RequestPath::Read(bool serializable, Reading<Response> reading) {
     }
   };
   if (rpc::EventLoop* const loop = rpc::EventLoop::OfClients()) {
-    raft_loop_->ReadBarrierOn(loop, std::move(ready));
+    raft_loop_->ReadBarrierOn(loop, std::move(ready), holder);
   } else {
-    raft_loop_->ReadBarrier(std::move(ready));
+    raft_loop_->ReadBarrier(std::move(ready), {}, /*internal=*/false, ReadNeeds::kEverything,
+                            holder);
   }
 }
 

@@ -45,6 +45,7 @@ class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
   }
   void Finish(const Status& status) override { call_->Finish(status); }
   bool CopiesEvents() const override { return dynamic_cast<LocalStream*>(call_) != nullptr; }
+  Holder holder() const override { return context.holder(); }
 
  private:
   WatchApi* const api_;
@@ -158,10 +159,10 @@ void WatchApi::HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchR
     refused = parts_.gate->Decide(&client->context, create);
     if (!refused.ok() && !caught_up) {
       client->is_waiting = true;
-      parts_.gate->CatchUp(
-          [this, client, request = std::move(request)](const Status& status) mutable {
-            PostRequest(client, std::move(request), status);
-          });
+      parts_.gate->CatchUp(client->context.holder(), [this, client, request = std::move(request)](
+                                                         const Status& status) mutable {
+        PostRequest(client, std::move(request), status);
+      });
       return;
     }
     if (!refused.ok() && !caught_up->ok()) {

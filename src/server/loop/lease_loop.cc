@@ -135,7 +135,7 @@ void LeaseLoop::Propose(Term term, store::CommandType type, const std::string& b
       [this, done = std::move(done)](const store::ApplyResult& result) {
         Post([done, status = result.status] { done(status); });
       },
-      /*internal=*/true, term, EndsAtCommit(type));
+      {Claim::kOwn}, term, EndsAtCommit(type));
 }
 
 std::chrono::microseconds LeaseLoop::LastExpiryCost() {

@@ -16,8 +16,6 @@ namespace {
 
 using Refused = peer::v1::ForwardRefused;
 
-// The maximum size of the commands of all client requests in progress. More are refused.
-constexpr size_t kInflightBytesMax = 256u << 20;
 // The maximum number of unread batches from peers. More are dropped.
 constexpr size_t kPeerBatchesMax = 4096;
 
@@ -84,6 +82,10 @@ void RaftLoop::Start(rpc::EventLoop* event_loop) {
 void RaftLoop::Stop() {
   if (std::exchange(stopped_, true)) return;  // everybody is answered once
   probe_.Stop();
+  {
+    const MutexLock lock(&shares_mutex_);
+    is_closed_ = true;
+  }
   mailbox_.Close();
   rpc::EventLoop* const event_loop = event_loop_.exchange(nullptr);
   if (event_loop != nullptr) event_loop->SetTurn(nullptr);
@@ -91,40 +93,26 @@ void RaftLoop::Stop() {
   mailbox_.Take(&mail_);
   for (Mail& item : mail_) Handle(std::move(item));
   mail_.clear();
+  FailWaitingWrites(/*fails_all=*/true, ErrStopped());
   replica_.FailEverything();
 }
 
 // --- Any thread -------------------------------------------------------------------------------
 
+void RaftLoop::Wake() {
+  if (rpc::EventLoop* const loop = event_loop_) loop->Wake();
+}
+
 bool RaftLoop::Post(Mail&& mail) {
   if (!mailbox_.TryPush(std::move(mail))) return false;
-  if (rpc::EventLoop* const loop = event_loop_) loop->Wake();
+  Wake();
   return true;
 }
 
 // The flag is read after the push, and TakeTurn looks into the mailbox after it has set the flag.
 // So one of the two sees the other.
 void RaftLoop::PostCompletion(Mail&& mail, const std::atomic<bool>& is_awaited) {
-  if (!mailbox_.TryPush(std::move(mail)) || !is_awaited) return;
-  if (rpc::EventLoop* const loop = event_loop_) loop->Wake();
-}
-
-bool RaftLoop::Admit(size_t bytes, bool internal) {
-  const size_t requests = inflight_.fetch_add(1, std::memory_order_relaxed);
-  const size_t total = inflight_bytes_.fetch_add(bytes, std::memory_order_relaxed);
-  MemoryBudget* const memory = options_.memory;
-  const bool fits = memory->AddWrite(bytes);
-  if (internal) return true;
-  if (requests < options_.inflight_max && total < kInflightBytesMax && fits) return true;
-  if (!fits) memory->CountRefusal(MemoryBudget::kWrites);
-  Depart(bytes);
-  return false;
-}
-
-void RaftLoop::Depart(size_t bytes) {
-  options_.memory->RemoveWrite(bytes);
-  inflight_.fetch_sub(1, std::memory_order_relaxed);
-  inflight_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
+  if (mailbox_.TryPush(std::move(mail)) && is_awaited) Wake();
 }
 
 void RaftLoop::Refuse(const store::ApplyCallback& done, Status status) {
@@ -134,21 +122,36 @@ void RaftLoop::Refuse(const store::ApplyCallback& done, Status status) {
   done(std::move(result));
 }
 
-void RaftLoop::Write(std::string command, store::ApplyCallback done, bool internal, Term only_in,
-                     bool ends_at_commit) {
-  const size_t bytes = command.size();
-  const bool is_over_limit = !internal && inflight_bytes_ >= write_bytes_limit_;
-  if (is_over_limit || !Admit(bytes, internal)) {
-    Refuse(done, ErrTooManyRequests());
-    return;
-  }
-  ReplicaWrite write;
+void RaftLoop::LimitWrites(uint64_t bytes) {
+  const MutexLock lock(&shares_mutex_);
+  shares_.LimitBytes(bytes);
+}
+
+void RaftLoop::Write(std::string command, store::ApplyCallback done, const Claim& claim,
+                     Term only_in, bool ends_at_commit, const std::atomic<bool>* client_left) {
+  const Clock::time_point now = Clock::now();
+  Mail mail(std::in_place_type<ReplicaWrite>);
+  auto& write = std::get<ReplicaWrite>(mail);
   write.id = store::CommandRequestId(command);
   write.command = std::move(command);
+  write.deadline = now + options_.request_timeout;
+  write.only_in = only_in;
+  write.ends_at_commit = ends_at_commit;
+  write.client_left = client_left;
   // All writes share the apply thread, so a client's own loop makes the answer.
-  rpc::EventLoop* const loop = internal ? nullptr : rpc::EventLoop::OfClients();
-  write.done = [this, bytes, loop, done = std::move(done)](store::ApplyResult&& result) mutable {
-    Depart(bytes);
+  rpc::EventLoop* const loop = claim.kind == Claim::kOwn ? nullptr : rpc::EventLoop::OfClients();
+
+  std::optional<Ticket> ticket = RequestShares::TakeMemory(options_.memory, claim, write);
+  shares_mutex_.lock();
+  shares_.OnBacklog(backlog_.load(std::memory_order_relaxed));
+  ticket = shares_.AdmitWrite(ticket);
+  if (!ticket) {
+    shares_mutex_.unlock();
+    return Refuse(done, ErrTooManyRequests());
+  }
+  write.done = [this, ticket = *ticket, loop,
+                done = std::move(done)](store::ApplyResult&& result) mutable {
+    EndWrite(ticket, /*has_failed=*/result.committed_at == Clock::time_point());
     // Large responses must not pile up in front of the loop, nor make it wait for their files.
     if (loop == nullptr || (options_.memory->is_limited() && HasLargeResponse(result)))
       return done(std::move(result));
@@ -156,46 +159,86 @@ void RaftLoop::Write(std::string command, store::ApplyCallback done, bool intern
       done(std::move(result));
     });
   };
-  write.deadline = Clock::now() + options_.request_timeout;
-  write.only_in = only_in;
-  write.ends_at_commit = ends_at_commit;
-  Mail mail(std::move(write));
-  if (!Post(std::move(mail))) Refuse(std::get<ReplicaWrite>(mail).done, ErrStopped());
+  const bool is_closed = is_closed_;
+  const bool begins = shares_.BeginOrKeep(*ticket, &write, now);
+  const bool has_passed = begins ? mailbox_.TryPush(std::move(mail)) : PassWrites(now);
+  shares_mutex_.unlock();
+  if (has_passed) return Wake();
+  // NOLINTNEXTLINE(bugprone-use-after-move): a closed mailbox leaves it untouched
+  if (begins) return Refuse(std::get<ReplicaWrite>(mail).done, ErrStopped());
+  if (is_closed) FailWaitingWrites(/*fails_all=*/true, ErrStopped());
+}
+
+void RaftLoop::EndWrite(const Ticket& ticket, bool has_failed) {
+  const Clock::time_point now = Clock::now();
+  shares_mutex_.lock();
+  shares_.EndWrite(ticket, has_failed, now);
+  const bool has_passed = shares_.has_waiting_writes() && PassWrites(now);
+  shares_mutex_.unlock();
+  if (has_passed) Wake();
+}
+
+bool RaftLoop::PassWrites(Clock::time_point now) {
+  bool has_passed = false;
+  shares_.OnBacklog(backlog_.load(std::memory_order_relaxed));
+  while (std::optional<ReplicaWrite> write = is_closed_ ? std::nullopt : shares_.NextWrite(now))
+    has_passed = mailbox_.TryPush(*std::move(write));
+  return has_passed;
+}
+
+void RaftLoop::FailWaitingWrites(bool fails_all, const Status& status) {
+  const Clock::time_point now = Clock::now();
+  shares_mutex_.lock();
+  const std::vector<ReplicaWrite> expired =
+      fails_all ? shares_.TakeAll(now) : shares_.TakeExpired(now);
+  shares_mutex_.unlock();
+  for (const ReplicaWrite& write : expired) Refuse(write.done, status);
+}
+
+std::optional<RaftLoop::Ticket> RaftLoop::AdmitRead(const Claim& claim) {
+  const MutexLock lock(&shares_mutex_);
+  return shares_.AdmitRead(claim);
+}
+
+RaftLoop::ReadCallback RaftLoop::EndingRead(const Ticket& ticket, ReadCallback ready) {
+  return [this, ticket, ready = std::move(ready)](Status status) {
+    shares_mutex_.lock();
+    shares_.EndRead(ticket);
+    shares_mutex_.unlock();
+    ready(std::move(status));
+  };
 }
 
 void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout, bool internal,
-                           ReadNeeds needs) {
+                           ReadNeeds needs, Holder holder) {
   if (const Health now = health(); now.is_stuck() && !internal) return ready(ErrorFor(now));
-  // Probes and logins have a limit of their own, because waiting writes may use up the other.
-  std::atomic<size_t>* const count = needs == ReadNeeds::kEverything ? &inflight_ : &partial_reads_;
-  if (count->fetch_add(1, std::memory_order_relaxed) >= options_.inflight_max && !internal) {
-    count->fetch_sub(1, std::memory_order_relaxed);
-    return ready(ErrTooManyRequests());
-  }
+  const auto ticket = AdmitRead(internal ? Claim{Claim::kOwn} : Claim::ForRead(needs, holder));
+  if (!ticket) return ready(ErrTooManyRequests());
   ReplicaRead read;
   read.needs = needs;
-  read.ready = [count, ready = std::move(ready)](Status status) {
-    count->fetch_sub(1, std::memory_order_relaxed);
-    ready(std::move(status));
-  };
+  read.ready = EndingRead(*ticket, std::move(ready));
   read.deadline = Clock::now() + (timeout.count() > 0 ? timeout : options_.request_timeout);
   Mail mail(std::move(read));
   if (!Post(std::move(mail))) std::get<ReplicaRead>(mail).ready(ErrStopped());
 }
 
-void RaftLoop::ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready) {
+void RaftLoop::ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready, Holder holder) {
   if (const Health now = health(); now.is_stuck()) return ready(ErrorFor(now));
-  if (!Admit(0, /*internal=*/false)) return ready(ErrTooManyRequests());
-  thread_local std::vector<ReadCallback> gathered;
-  gathered.push_back(std::move(ready));
+  const auto ticket = AdmitRead({Claim::kClient, holder});
+  if (!ticket) return ready(ErrTooManyRequests());
+  using Reads = std::vector<std::pair<Ticket, ReadCallback>>;
+  thread_local Reads gathered;
+  gathered.emplace_back(*ticket, std::move(ready));
   if (gathered.size() > 1) return;
   // The barrier begins after the last of them has arrived, so it holds for each.
   loop->Post([this, loop] {
-    const auto reads = std::make_shared<std::vector<ReadCallback>>(std::exchange(gathered, {}));
+    const auto reads = std::make_shared<Reads>(std::exchange(gathered, {}));
     const auto go_back = [this, loop, reads](Status status) {
-      inflight_.fetch_sub(reads->size(), std::memory_order_relaxed);
+      shares_mutex_.lock();
+      for (const auto& read : *reads) shares_.EndRead(read.first);
+      shares_mutex_.unlock();
       loop->Post([reads, status = std::move(status)] {
-        for (const ReadCallback& read : std::exchange(*reads, {})) read(status);
+        for (const auto& read : std::exchange(*reads, {})) read.second(status);
       });
     };
     if (!Post(ReplicaRead{go_back, Clock::now() + options_.request_timeout, reads->size()}))
@@ -203,14 +246,12 @@ void RaftLoop::ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready) {
   });
 }
 
-void RaftLoop::AwaitStart(bool requires_leader, ReadCallback ready) {
-  if (!Admit(0, /*internal=*/false)) return ready(ErrTooManyRequests());
-  const auto depart = [this, ready = std::move(ready)](Status status) {
-    Depart(0);
-    ready(std::move(status));
-  };
-  if (!Post(ReplayWaiter{{depart, Clock::now() + options_.request_timeout}, requires_leader}))
-    depart(ErrStopped());
+void RaftLoop::AwaitStart(bool requires_leader, ReadCallback ready, Holder holder) {
+  const auto ticket = AdmitRead({Claim::kClient, holder});
+  if (!ticket) return ready(ErrTooManyRequests());
+  const ReadCallback end = EndingRead(*ticket, std::move(ready));
+  if (!Post(ReplayWaiter{{end, Clock::now() + options_.request_timeout}, requires_leader}))
+    end(ErrStopped());
 }
 
 void RaftLoop::ChangeMembers(ConfigChange change, ConfigDone done) {
@@ -261,8 +302,12 @@ bool RaftLoop::LookForHang() {
 }
 
 RaftStatus RaftLoop::status() const {
+  shares_mutex_.lock();
+  const RequestStats requests = shares_.stats();
+  shares_mutex_.unlock();
   std::lock_guard lock(status_mutex_);
   RaftStatus status = status_;
+  status.requests = requests;
   status.proposals_failed += refused_.load(std::memory_order_relaxed);
   status.peer_batches_dropped = peer_batches_dropped_.load(std::memory_order_relaxed);
   return status;
@@ -274,6 +319,10 @@ RaftLoop::Clock::time_point RaftLoop::TakeTurn() {
   if (options_.memory->HasChanged(&seen_budget_)) replica_.FitTo(*options_.memory);
   mailbox_.Take(&mail_);
   const Clock::time_point now = Clock::now();
+  if (now >= next_expiry_) {
+    next_expiry_ = now + options_.tick;
+    FailWaitingWrites(/*fails_all=*/false, has_leader_ ? ErrTimeout() : ErrNoLeader());
+  }
   if (!mail_.empty() || now >= replica_.NextDeadline()) {
     for (Mail& item : mail_) Handle(std::move(item));
     mail_.clear();
@@ -359,6 +408,7 @@ void RaftLoop::HandlePeer(PeerInput&& input) {
 
 void RaftLoop::PublishStatus() {
   RaftStatus status{replica_.status()};
+  backlog_.store(status.last - std::min(status.applied, status.last), std::memory_order_relaxed);
   has_leader_ = replica_.has_leader();
   if (awaits_first_leader_) awaits_first_leader_ = replica_.awaits_first_leader();
   term_.store(status.term.value(), std::memory_order_relaxed);
@@ -425,7 +475,10 @@ void RaftLoop::SendHealthNote(NodeId to, const HealthNote& note) {
 
 void RaftLoop::OnHealthChange(Health health) {
   health_ = health;
-  if (health.is_stuck()) apply_loop_->AbandonWaiters(OutcomeUnknown(ErrTimeout()));
+  if (health.is_stuck()) {
+    FailWaitingWrites(/*fails_all=*/true, ErrorFor(health));
+    apply_loop_->AbandonWaiters(OutcomeUnknown(ErrTimeout()));
+  }
   if (hooks_.health_changed) hooks_.health_changed(health);
 }
 

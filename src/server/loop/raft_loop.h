@@ -1,4 +1,4 @@
-// Runs a replica on a thread. Adds a mailbox for requests from other threads, a limit on the
+// Runs a replica on a thread. Adds a mailbox for requests from other threads, fair shares of the
 // requests in progress, and a status that other threads may read.
 //
 // "The raft thread" is the event loop's thread. Raft runs there after each batch of network events;
@@ -11,11 +11,13 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include "common/machine/memory_budget.h"
+#include "common/machine/mutex.h"
 #include "common/mailbox.h"
 #include "common/progress/work_meter.h"
 #include "common/status.h"
@@ -25,6 +27,7 @@
 #include "server/peer/port_probe.h"
 #include "server/peer/transport.h"
 #include "server/replica/replica.h"
+#include "server/replica/request_shares.h"
 #include "store/apply_loop.h"
 #include "wal/log_writer.h"
 
@@ -37,14 +40,14 @@ uint64_t WallClockMs();
 // consistent in itself.
 struct RaftStatus : ReplicaStatus {
   uint64_t peer_batches_dropped = 0;
+  RequestStats requests;
 };
 
 struct RaftLoopOptions {
   std::chrono::milliseconds tick{100};
   std::chrono::milliseconds request_timeout{7000};
   std::chrono::milliseconds transfer_timeout{2000};
-  // The maximum number of client requests in progress. More are refused with ErrTooManyRequests.
-  size_t inflight_max = 20000;
+  RequestLimits requests;        // more are refused with ErrTooManyRequests
   uint32_t election_ticks = 10;  // as in raft::Options
   bool awaits_backup = false;    // as in ReplicaOptions
   MemoryBudget* memory = NoMemoryLimit();
@@ -90,31 +93,32 @@ class RaftLoop final : private ReplicaIo {
   // applied.
   //
   // `done` runs on the apply thread or the raft thread, or immediately if the command is refused.
-  // `internal` marks a command of the node itself, which is accepted regardless of the limit on
-  // requests. `only_in` and `ends_at_commit` are as in ReplicaWrite.
-  void Write(std::string command, store::ApplyCallback done, bool internal = false,
-             Term only_in = {}, bool ends_at_commit = false);
+  // The last three arguments are as in ReplicaWrite.
+  void Write(std::string command, store::ApplyCallback done, const Claim& claim = {},
+             Term only_in = {}, bool ends_at_commit = false,
+             const std::atomic<bool>* client_left = nullptr);
 
   // Sets the feature level that all members have (store/records/command.h). While this node leads
   // it refuses writes that need a higher one. The level is 1 until the first call.
   void SetFeatureLevel(uint32_t level) { feature_level_ = level; }
   // Refuses clients' writes, with ErrTooManyRequests, while this many bytes are in progress.
-  void LimitWrites(uint64_t bytes) { write_bytes_limit_ = bytes; }
+  void LimitWrites(uint64_t bytes);
 
   // Calls `ready` on the raft thread: with OK when a read of the local state is linearizable (Raft
   // thesis, 6.4), or with the reason why it can't be. A `timeout` of 0 means the request timeout.
-  // `internal` is as for Write.
+  // `internal` marks a read of the member itself, which is never refused.
   void ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout = {},
-                   bool internal = false, ReadNeeds needs = ReadNeeds::kEverything);
+                   bool internal = false, ReadNeeds needs = ReadNeeds::kEverything,
+                   Holder holder = {});
 
   // Does the same for a call on the thread of `loop`, and calls `ready` there. All such calls of one
   // round cost the raft thread as much as one.
-  void ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready);
+  void ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready, Holder holder = {});
 
   // These three are as in Replica. `ready` is called as by ReadBarrier.
   bool has_replayed() const { return has_replayed_; }
   bool awaits_first_leader() const { return awaits_first_leader_; }
-  void AwaitStart(bool requires_leader, ReadCallback ready);
+  void AwaitStart(bool requires_leader, ReadCallback ready, Holder holder = {});
 
   // Transfers leadership to `target`, or to the most caught-up member if `target` is none. Calls
   // `done` on the raft thread: with OK once another node leads (the target, if one was named), with
@@ -174,6 +178,7 @@ class RaftLoop final : private ReplicaIo {
   void Stop();
 
  private:
+  using Ticket = RequestShares::Ticket;
   struct PeerInput {
     NodeId from;
     peer::v1::FrameBatch batch;
@@ -225,10 +230,15 @@ class RaftLoop final : private ReplicaIo {
   bool Post(Mail&& mail);
   // Queues an Appended or Applied, and wakes the loop only if it waits for one.
   void PostCompletion(Mail&& mail, const std::atomic<bool>& is_awaited);
-  // Counts a new request, or returns false if too many are in progress. Each admitted request must
-  // end with Depart.
-  bool Admit(size_t bytes, bool internal);
-  void Depart(size_t bytes);
+  std::optional<Ticket> AdmitRead(const Claim& claim);
+  // Returns `ready`, which then also ends the read.
+  ReadCallback EndingRead(const Ticket& ticket, ReadCallback ready);
+  void EndWrite(const Ticket& ticket, bool has_failed);
+  // Moves the writes whose turn has come to the mailbox, and returns whether there were any.
+  bool PassWrites(Clock::time_point now) RAFTKV_LOCK_RULE(requires_capability(shares_mutex_));
+  // Fails the writes that wait for their turn: all, or those that have expired.
+  void FailWaitingWrites(bool fails_all, const Status& status);
+  void Wake();
   void Refuse(const store::ApplyCallback& done, Status status);
 
   // These functions run on the raft thread.
@@ -283,17 +293,21 @@ class RaftLoop final : private ReplicaIo {
   std::atomic<bool> awaits_appended_{true};
   std::atomic<bool> awaits_applied_{true};
   std::atomic<uint64_t> bytes_applied_{0};
-  std::atomic<bool> votes_;  // atomic: requests may come before the start
-  std::atomic<size_t> inflight_{0};
-  std::atomic<size_t> partial_reads_{0};
-  std::atomic<size_t> inflight_bytes_{0};
-  std::atomic<uint64_t> write_bytes_limit_{UINT64_MAX};
+  std::atomic<uint64_t> backlog_{0};  // entries that are not applied yet
+  std::atomic<bool> votes_;           // atomic: requests may come before the start
   std::atomic<size_t> peer_batches_{0};
   std::atomic<uint64_t> peer_batches_dropped_{0};
   std::atomic<uint64_t> refused_{0};  // writes that never reached the replica
 
+  // Writes enter the mailbox under this mutex, so those of a connection keep their order.
+  mutable Mutex shares_mutex_;
+  RequestShares shares_ RAFTKV_GUARDED_BY(shares_mutex_){options_.requests,
+                                                         options_.request_timeout, options_.memory};
+  bool is_closed_ RAFTKV_GUARDED_BY(shares_mutex_) = false;  // no more writes may enter the mailbox
+
   // Owned by the raft thread.
   uint64_t seen_budget_ = 0;
+  Clock::time_point next_expiry_;
   Replica replica_;
   WorkSampler sampler_;
   std::vector<Mail> mail_;

@@ -84,7 +84,17 @@ void CollectRaft(Metrics* out, const RaftStatus& status) {
   out->SetCounter("raftkv_raft_proposals_failed_total",
                   "Client writes that ended without a result from apply", status.proposals_failed);
   out->SetGauge("raftkv_raft_proposals_pending", "Client writes that wait for their outcome",
-                status.proposals_pending);
+                status.proposals_pending + status.requests.writes_waiting);
+  out->SetGauge("raftkv_writes_waiting", "Client writes that wait for their fair share of the log",
+                status.requests.writes_waiting);
+  out->SetCounter("raftkv_writes_delayed_total", "Client writes that found the log busy",
+                  status.requests.writes_delayed);
+  out->SetGauge("raftkv_write_window_bytes",
+                "How much of clients' writes may be in the log at once",
+                status.requests.window_bytes);
+  out->SetCounter("raftkv_requests_refused_total",
+                  "Writes and linearizable reads refused because too many were in progress",
+                  status.requests.refused);
   out->SetGauge("raftkv_apply_lag_seconds",
                 "Time for which a committed entry has been waiting to be applied",
                 std::chrono::duration<double>(status.apply_lag).count());

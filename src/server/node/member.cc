@@ -36,7 +36,7 @@ RaftLoopOptions OptionsForRaft(const ServerOptions& options, MemoryBudget* memor
   loop.tick = std::chrono::milliseconds(options.heartbeat_interval_ms);
   loop.request_timeout = std::chrono::milliseconds(options.RequestTimeoutMs());
   loop.transfer_timeout = std::chrono::milliseconds(2 * options.election_timeout_ms);
-  loop.inflight_max = options.max_inflight_requests;
+  loop.requests.requests_max = options.max_inflight_requests;
   loop.election_ticks = options.election_timeout_ms / options.heartbeat_interval_ms;
   loop.awaits_backup = !options.backup.to.place.empty();
   loop.memory = memory;

@@ -11,7 +11,7 @@ void ThreadedMemberView::Propose(store::CommandType type, const std::string& bod
   raft_.Write(
       EncodeOwn(type, body),
       [done = std::move(done)](store::ApplyResult&& result) { done(std::move(result.status)); },
-      /*internal=*/true, only_in);
+      {Claim::kOwn}, only_in);
 }
 
 // In this order, a snapshot that ends meanwhile is seen twice instead of not at all.

@@ -274,10 +274,8 @@ void Replica::AnswerCommitted() {
 }
 
 void Replica::ExpireRequests(Time now) {
-  // Deadlines grow along the deque: the timeout is one for all.
   for (Proposed& proposed : proposed_) {
-    if (proposed.deadline > now) break;
-    FailWrite(proposed.done, OutcomeUnknown(ErrTimeout()));
+    if (proposed.deadline <= now) FailWrite(proposed.done, OutcomeUnknown(ErrTimeout()));
   }
   while (!proposed_.empty() && !proposed_.front().done) proposed_.pop_front();
   ExpireForwards(now);

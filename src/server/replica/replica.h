@@ -6,6 +6,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -90,6 +91,8 @@ struct ReplicaWrite {
   Term only_in = {};
   // If set, `done` gets OK and no response as soon as the write is committed. Needs `only_in`.
   bool ends_at_commit = false;
+  // Is set when nobody waits for the result any more. It is valid until `done` is called, or null.
+  const std::atomic<bool>* client_left = nullptr;
 };
 
 // Says which of the committed entries must be applied here before a read is ready.

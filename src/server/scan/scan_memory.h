@@ -16,13 +16,15 @@ inline ScanLimits FitScansTo(const MemoryBudget& budget, ScanLimits limits) {
   limits.answer_bytes_max = pool / 8 * 7;
   limits.place_bytes_max = pool;
   limits.shared_bytes = std::min(limits.shared_bytes, pool / 8);
-  limits.client_unsent_bytes_max = std::min(limits.client_unsent_bytes_max, pool / 4);
+  limits.connection_unsent_bytes_max = std::min(limits.connection_unsent_bytes_max, pool / 4);
+  limits.reserve_bytes = std::min(limits.reserve_bytes, pool / 8);
   // A page of 1 MiB must stay short.
-  limits.short_slices = std::clamp<size_t>(pool / 128 / limits.slice_bytes, 3, limits.short_slices);
-  const size_t places = pool / 8 / (limits.short_slices * limits.slice_bytes);
+  limits.short_bytes = std::clamp<size_t>(pool / 128 / limits.slice_bytes, 3, limits.short_slices) *
+                       limits.slice_bytes;
+  const size_t places = pool / 8 / limits.short_bytes;
   limits.short_places = std::clamp<size_t>(places / 2, 2, limits.short_places);
   limits.long_places = std::clamp<size_t>(places / 2, 2, limits.long_places);
-  limits.client_places = std::min(limits.client_places, limits.short_places - 1);
+  limits.connection_places = std::min(limits.connection_places, limits.short_places - 1);
   return limits;
 }
 

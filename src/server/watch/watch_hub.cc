@@ -15,6 +15,9 @@ size_t WeightOfWatch(size_t key_bytes) { return 1 + key_bytes / 512; }
 constexpr size_t kWatchBytes = 400;
 constexpr size_t kWatchStreamBytes = 3 << 10;
 
+// Keys count twice, because measuring a large revision copies them.
+size_t MemoryOfWatch(size_t key_bytes) { return kWatchBytes + 2 * key_bytes; }
+
 // Returns an error as Go's gRPC prints it. Clients recognize refused watches by this text.
 std::string AsGoPrints(const Status& status) {
   const char* code = "Unknown";
@@ -69,13 +72,21 @@ void WatchHub::Touch(WatchStream* stream) {
   if (!std::exchange(stream->touched, true)) touched_.push_back(stream);
 }
 
-Status WatchHub::CheckMemory(size_t bytes) const {
-  // Keys count twice, because measuring a large revision copies them.
-  const size_t used = streams_.size() * kWatchStreamBytes + watches_ * kWatchBytes + 2 * key_bytes_;
-  if (used + bytes <= options_.memory->ForWatches(UINT64_MAX)) return Status::Ok();
-  // That share shrinks as connections grow, but each of those may want a watch.
-  if (used + bytes <= options_.memory->limit_bytes() / 8 && bytes <= options_.memory->SpareBytes())
+Status WatchHub::CheckMemory(Holder holder, size_t bytes) {
+  const MemoryBudget& budget = *options_.memory;
+  const size_t used = bytes_.total();
+  // The share shrinks as connections grow, but each of those may want a watch.
+  const size_t most = budget.limit_bytes() / 8;
+  if (used + bytes <= budget.ForWatches(UINT64_MAX) ||
+      (used + bytes <= most && bytes <= budget.SpareBytes())) {
+    bytes_that_fit_ = used + bytes;
     return Status::Ok();
+  }
+  bytes_that_fit_ = std::min(bytes_that_fit_, used);
+  if (bytes_.MayUseReserve(holder, bytes, ShareLedger::ReserveFor(most), used - bytes_that_fit_) &&
+      bytes <= budget.HeadroomBytes()) {
+    return Status::Ok();
+  }
   return {Code::kResourceExhausted,
           "raftkv: this node has too many watches for its memory limit of " +
               std::to_string(options_.memory->limit_bytes() >> 20) +
@@ -84,12 +95,15 @@ Status WatchHub::CheckMemory(size_t bytes) const {
 
 void WatchHub::Open(WatchClient* client, bool requires_leader) {
   // A stream is of no use without room for a few watches.
-  if (const Status room = CheckMemory(2 * kWatchStreamBytes); !room.ok()) {
+  const Holder holder = client->holder();
+  if (const Status room = CheckMemory(holder, 2 * kWatchStreamBytes); !room.ok()) {
     ++refused_;
     // Go's client tries again only after this code.
     return client->Finish(Status(Code::kUnavailable, room.message()));
   }
   auto stream = std::make_unique<WatchStream>(++last_stream_, client, &options_.limits, &memory_);
+  stream->holder = holder;
+  bytes_.Add(holder, kWatchStreamBytes);
   stream->requires_leader = requires_leader;
   Touch(stream.get());
   streams_[client] = std::move(stream);
@@ -123,6 +137,7 @@ void WatchHub::Finish(WatchStream* stream, const Status& status) {
   stream->blocked.clear();
   while (!stream->watches.empty()) Remove(&stream->watches.begin()->second);
   if (stream->awaits_chunk_memory) std::erase(awaiting_chunk_memory_, stream);
+  bytes_.Remove(stream->holder, kWatchStreamBytes);
   stream->closed = true;
   stream->client()->Finish(status);
   closed_.push_back(std::move(streams_.extract(stream->client()).mapped()));
@@ -170,10 +185,11 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
              (request.watch_id() != 0 && stream->watches.contains(request.watch_id()))) {
     // Clients take -1 for a refusal, so no watch can have it.
     refusal = "mvcc: duplicate watch ID provided on the WatchStream";
-  } else if (weight_ + weight > options_.watches_max) {
+  } else if (!weights_.Admits(stream->holder, weight, options_.watches_max, weights_.total())) {
     refusal = "raftkv: this node has too many watches; use another node, or raise --max-watches";
     ++refused_;
-  } else if (const Status room = CheckMemory(kWatchBytes + 2 * key_bytes); !room.ok()) {
+  } else if (const Status room = CheckMemory(stream->holder, MemoryOfWatch(key_bytes));
+             !room.ok()) {
     refusal = room.message();
     ++refused_;
   }
@@ -192,8 +208,8 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
   }
   Watch& watch = stream->watches[id];
   ++watches_;
-  weight_ += weight;
-  key_bytes_ += key_bytes;
+  weights_.Add(stream->holder, weight);
+  bytes_.Add(stream->holder, MemoryOfWatch(key_bytes));
   watch.key_bytes = static_cast<uint32_t>(key_bytes);
   watch.stream = stream;
   watch.id = id;
@@ -264,8 +280,8 @@ void WatchHub::Remove(Watch* watch) {
 
 void WatchHub::Forget(Watch* watch) {
   --watches_;
-  weight_ -= WeightOfWatch(watch->key_bytes);
-  key_bytes_ -= watch->key_bytes;
+  weights_.Remove(watch->stream->holder, WeightOfWatch(watch->key_bytes));
+  bytes_.Remove(watch->stream->holder, MemoryOfWatch(watch->key_bytes));
   if (watch == retrying_) retrying_ = nullptr;
   auto node = std::exchange(watch->stream, nullptr)->watches.extract(watch->id);
   // It is still in an index only if the thread that reads the store is using that.

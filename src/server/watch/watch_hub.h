@@ -31,6 +31,7 @@
 
 #include "common/machine/memory_budget.h"
 #include "common/rng.h"
+#include "common/shares/share_ledger.h"
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "server/watch/event_encoder.h"
@@ -67,7 +68,8 @@ class WatchIo {
 
 struct WatchHubOptions {
   WatchLimits limits;
-  size_t watches_max = SIZE_MAX;  // more are refused; one with long keys counts as several
+  // More are refused, except to clients that have few. One with long keys counts as several.
+  size_t watches_max = SIZE_MAX;
   // Lowers the limits on bytes. Watches and streams beyond their share are refused.
   const MemoryBudget* memory = NoMemoryLimit();
   // A revision whose wanted changes take more memory than this is streamed (large_revision.h).
@@ -177,8 +179,8 @@ class WatchHub {
   void Touch(WatchStream* stream);
   void Finish(WatchStream* stream, const Status& status);
   void SendAndRead(WatchStream* stream);
-  // Returns an error unless the watches and streams may take `bytes` more.
-  Status CheckMemory(size_t bytes) const;
+  // Returns an error unless the watches and streams of `holder` may take `bytes` more.
+  Status CheckMemory(Holder holder, size_t bytes);
 
   // Requests.
   void Create(WatchStream* stream, const etcdserverpb::WatchCreateRequest& request,
@@ -240,8 +242,9 @@ class WatchHub {
   std::deque<WatchStream*> awaiting_chunk_memory_;
   Progress progress_;  // streams by when they are due
   size_t watches_ = 0;
-  size_t weight_ = 0;  // the sum of all watches' weights
-  size_t key_bytes_ = 0;
+  ShareLedger weights_;        // of the watches
+  ShareLedger bytes_;          // of the watches and streams
+  size_t bytes_that_fit_ = 0;  // any more of those were taken from the reserve
   uint64_t refused_ = 0;
   size_t blocked_ = 0;
   uint64_t events_ = 0;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "common/encoded_message.h"
+#include "common/shares/holder.h"
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "server/watch/event_encoder.h"
@@ -35,6 +36,8 @@ class WatchClient {
   virtual void Finish(const Status& status) = 0;
   // Returns whether Write turns a message into JSON of its own, instead of sharing its bytes.
   virtual bool CopiesEvents() const { return false; }
+  // Returns whose share the stream and its watches use.
+  virtual Holder holder() const { return {}; }
 };
 
 struct WatchLimits {
@@ -102,6 +105,7 @@ class WatchStream {
   std::unordered_map<int64_t, Watch> watches;  // by id
   std::vector<Watch*> blocked;                 // until there is room
   int64_t next_id = 0;                         // for watches whose id the server chooses
+  Holder holder;
   bool requires_leader = false;
   bool touched = false;  // the hub looks at it at the end of the turn
   bool closed = false;

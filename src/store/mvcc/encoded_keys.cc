@@ -16,6 +16,8 @@ namespace {
 
 // A piece of its own, in memory or in a file, costs about as much as this many bytes of keys.
 constexpr size_t kSmallListBytes = 512;
+// After SpillAtOnce, this is the size of a piece, and of what stays in memory.
+constexpr size_t kSmallPieceBytes = 64 << 10;
 
 // A tag takes one byte for field numbers below 16.
 constexpr char NumberTag(int field) { return static_cast<char>(field << 3); }
@@ -201,15 +203,16 @@ void EncodedKeys::MakeRoom(size_t bytes) {
   list_bytes_ += bytes;
   if (fits) return;
   // Smaller answers mostly reuse memory that the allocator has kept.
-  const bool is_huge =
-      list_bytes_ >= kHugeAnswerBytes && bytes_ + kHugePieceBytesMax <= memory_max_;
-  const size_t piece_bytes_max = is_huge ? kHugePieceBytesMax : kPieceBytesMax;
+  const bool is_huge = list_bytes_ >= kHugeAnswerBytes &&
+                       bytes_ + kHugePieceBytesMax <= memory_max_ && !spills_at_once_;
+  size_t piece_bytes_max = is_huge ? kHugePieceBytesMax : kPieceBytesMax;
+  if (spills_at_once_) piece_bytes_max = kSmallPieceBytes;
   last_.reserve(std::max(bytes, std::clamp(list_bytes_, kPieceBytesMin, piece_bytes_max)));
   if (is_huge) AskForHugePages(&last_);
 }
 
 void EncodedKeys::EndPiece() {
-  if (bytes_ > memory_max_ && !last_.empty()) {
+  if (bytes_ > (spills_at_once_ ? kSmallPieceBytes : memory_max_) && !last_.empty()) {
     if (file_ == nullptr) file_ = std::make_shared<SpillFile>(space_);
     if (std::shared_ptr<const DeferredBytes> spilled = file_->Write(last_)) {
       list_.Append(std::move(spilled));

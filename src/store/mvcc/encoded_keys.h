@@ -41,6 +41,9 @@ class EncodedKeys {
     space_ = space;
     memory_max_ = memory_max;
   }
+  // Lets nearly all further keys go to the file, in small pieces, so that an answer that is read
+  // slowly takes little memory. It lasts until Clear, and needs may_spill().
+  void SpillAtOnce() { spills_at_once_ = true; }
   bool may_spill() const { return space_ != nullptr; }
   // Drops all keys, for a read that begins again.
   void Clear();
@@ -79,6 +82,7 @@ class EncodedKeys {
 
   SpillSpace* space_ = nullptr;
   size_t memory_max_ = SIZE_MAX / 2;
+  bool spills_at_once_ = false;
   std::shared_ptr<SpillFile> file_;
   std::vector<EncodedMessage> lists_;
   EncodedMessage list_;  // the full pieces of the list that is being written

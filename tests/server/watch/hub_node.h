@@ -42,7 +42,9 @@ class FakeClient : public WatchClient {
   }
   void Finish(const Status& status) override { finished = status; }
   bool CopiesEvents() const override { return copies_events; }
+  Holder holder() const override { return owner; }
 
+  Holder owner;
   bool copies_events = false;
   bool takes_request = false;
   bool writing = false;

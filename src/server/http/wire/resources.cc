@@ -50,16 +50,27 @@ HttpResources::Count HttpResources::CountOf(HttpWait wait) {
   return wait <= HttpWait::kQuorum ? kProbes : kRequests;
 }
 
-bool HttpResources::Admit(HttpWait wait) {
+bool HttpResources::Admit(HttpWait wait, Holder holder) {
   const Count count = CountOf(wait);
-  const size_t busy = counts_[kRequests] + counts_[kLeases] + counts_[kStreams];
-  if (count != kProbes && busy + kConnectionsForProbes >= limits.connections) return false;
-  if (counts_[count] >= (count == kStreams ? limits.streams : limits.requests)) return false;
-  ++counts_[count];
+  // Clients with few requests may take half of the probes' connections.
+  const size_t wanted = busy_.total() + kConnectionsForProbes;
+  if (count != kProbes && wanted >= limits.connections &&
+      !busy_.MayUseReserve(holder, 1, kConnectionsForProbes / 2, wanted - limits.connections)) {
+    return false;
+  }
+  ShareLedger& ledger = counts_[count];
+  if (!ledger.Admits(holder, 1, count == kStreams ? limits.streams : limits.requests,
+                     ledger.total()))
+    return false;
+  ledger.Add(holder, 1);
+  if (count != kProbes) busy_.Add(holder, 1);
   return true;
 }
 
-void HttpResources::Dismiss(HttpWait wait) { --counts_[CountOf(wait)]; }
+void HttpResources::Dismiss(HttpWait wait, Holder holder) {
+  counts_[CountOf(wait)].Remove(holder, 1);
+  if (CountOf(wait) != kProbes) busy_.Remove(holder, 1);
+}
 
 void HttpResources::AddUnsent(ptrdiff_t bytes) {
   unsent_bytes_ += bytes;

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <deque>
 
+#include "common/shares/share_ledger.h"
 #include "common/worker_pool.h"
 #include "rpc/event_loop.h"
 #include "server/http/http_handler.h"
@@ -19,9 +20,9 @@ class HttpResources {
   // `own_handler` must outlive this object.
   HttpResources(const HttpLimits& own_limits, const HttpHandler* own_handler);
 
-  // Counts a request. Returns false if there are too many of its kind.
-  bool Admit(HttpWait wait);
-  void Dismiss(HttpWait wait);
+  // Counts a request. Returns false if there are too many of its kind, unless `holder` has few.
+  bool Admit(HttpWait wait, Holder holder = {});
+  void Dismiss(HttpWait wait, Holder holder = {});
 
   Turns& turns(HttpWait wait) { return turns_[static_cast<size_t>(wait)]; }
   // Only so many large bodies are in memory at a time.
@@ -51,7 +52,8 @@ class HttpResources {
 
   std::deque<Turns> turns_;
   Turns large_bodies_{0};
-  std::array<size_t, kCounts> counts_{};
+  std::array<ShareLedger, kCounts> counts_;
+  ShareLedger busy_;  // all but the probes
   size_t unsent_bytes_ = 0;
   size_t unsent_bytes_max_ = 0;
   bool is_full_ = false;  // of unsent bytes

@@ -6,21 +6,25 @@ namespace raftkv::server {
 
 Turns::Ticket::~Ticket() {
   if (!has_turn_) {
-    turns_->waiting_.erase(place_);
+    *place_ = nullptr;
+    if (turns_->queue_.size() > 2 * --turns_->waiting_)
+      turns_->queue_.TakeIf([](const auto& place) { return *place == nullptr; });
     return;
   }
   --turns_->taken_;
   turns_->GiveTurns();
 }
 
-std::shared_ptr<Turns::Ticket> Turns::Ask(std::function<void()> on_turn) {
+std::shared_ptr<Turns::Ticket> Turns::Ask(std::function<void()> on_turn, Holder holder) {
   auto ticket = std::make_shared<Ticket>(this);
-  if (taken_ < at_once_ && !is_paused_ && waiting_.empty()) {
+  if (taken_ < at_once_ && !is_paused_ && !has_waiting()) {
     ++taken_;
     ticket->has_turn_ = true;
   } else {
     ticket->on_turn_ = std::move(on_turn);
-    ticket->place_ = waiting_.insert(waiting_.end(), ticket.get());
+    ticket->place_ = std::make_shared<Ticket*>(ticket.get());
+    queue_.Push(holder, /*cost=*/1, ticket->place_);
+    ++waiting_;
   }
   return ticket;
 }
@@ -38,9 +42,10 @@ void Turns::Pause(bool is_paused) {
 void Turns::GiveTurns() {
   // A turn may end at once. A loop then does what would otherwise be a deep recursion.
   if (std::exchange(is_giving_, true)) return;
-  while (taken_ < at_once_ && !is_paused_ && !waiting_.empty()) {
-    Ticket* const next = waiting_.front();
-    waiting_.pop_front();
+  while (taken_ < at_once_ && !is_paused_ && has_waiting()) {
+    Ticket* const next = *queue_.Pop();
+    if (next == nullptr) continue;
+    --waiting_;
     ++taken_;
     next->has_turn_ = true;
     std::exchange(next->on_turn_, nullptr)();

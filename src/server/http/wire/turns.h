@@ -1,10 +1,11 @@
-// Lets a limited number of requests go on at a time, and the others in the order of their arrival.
+// Lets a limited number of requests go on at a time, and lets the clients of the others take turns.
 #pragma once
 
 #include <cstddef>
 #include <functional>
-#include <list>
 #include <memory>
+
+#include "common/shares/fair_queue.h"
 
 namespace raftkv::server {
 
@@ -27,19 +28,19 @@ class Turns {
     Turns* const turns_;
     bool has_turn_ = false;
     std::function<void()> on_turn_;
-    std::list<Ticket*>::iterator place_;
+    std::shared_ptr<Ticket*> place_;  // in the queue, which it leaves by setting this to null
   };
 
   explicit Turns(size_t at_once) : at_once_(at_once) {}
 
   // Returns a ticket. If that has no turn yet, `on_turn` is called when it gets one.
-  std::shared_ptr<Ticket> Ask(std::function<void()> on_turn);
+  std::shared_ptr<Ticket> Ask(std::function<void()> on_turn, Holder holder = {});
 
   // Changes how many turns there are. Those that were given out go on.
   void Resize(size_t at_once);
   // Gives out no more turns, or does so again.
   void Pause(bool is_paused);
-  bool has_waiting() const { return !waiting_.empty(); }
+  bool has_waiting() const { return waiting_ > 0; }
 
  private:
   void GiveTurns();
@@ -48,7 +49,8 @@ class Turns {
   size_t taken_ = 0;
   bool is_paused_ = false;
   bool is_giving_ = false;
-  std::list<Ticket*> waiting_;
+  size_t waiting_ = 0;
+  FairQueue<std::shared_ptr<Ticket*>> queue_;
 };
 
 }  // namespace raftkv::server

@@ -1,0 +1,33 @@
+#include "server/replica/write_window.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace raftkv::server {
+
+// The smallest window counts as no load. So if the disks get slower for good, the window shrinks until
+// that is noticed, and then grows again. The other members' windows must be about as small. Otherwise
+// each member would take the others' queues for the log's usual speed, and add its own.
+bool WriteWindow::IsUnloaded() const {
+  constexpr uint64_t kUsualMembers = 3;
+  return running_ < limits_.cost_min && backlog_ <= kUsualMembers * (writes_ + 1);
+}
+
+void WriteWindow::Adapt(const Timed& timed, Time now) {
+  const Seconds latency = now - timed.begin;
+  // The lower of two, so that one slow sync or an election does not count as the usual speed.
+  if (timed.is_unloaded)
+    unloaded_latency_ = std::min(latency, std::exchange(last_unloaded_, latency));
+  const Seconds target = std::max<Seconds>(limits_.latency_min, 2 * unloaded_latency_);
+
+  // At the speed that this write has seen, so much would take the target time.
+  const double factor = 4 * latency <= target ? 4 : target / latency;
+  const auto fitting = static_cast<uint64_t>(static_cast<double>(timed.load) * factor);
+  if (latency <= target) {
+    size_ = std::clamp(fitting, size_, limits_.cost_max);
+  } else if (!timed.is_unloaded) {
+    size_ = std::clamp(fitting, std::max(size_ / 4, limits_.cost_min), size_);
+  }
+}
+
+}  // namespace raftkv::server
