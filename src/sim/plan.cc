@@ -39,20 +39,21 @@ server::WatchHubOptions ChooseWatchOptions(Rng* rng) {
 // Tiny limits make scans of a few keys pause, give up their places, wait for memory and be refused.
 server::ScanLimits ChooseScanLimits(Rng* rng, uint64_t value_bytes) {
   server::ScanLimits limits;
+  limits.reserve_places = limits.reserve_bytes = 0;
   limits.turns = rng->Between(1, 2);
   limits.slice_keys = rng->Between(1, 5);
   limits.slice_bytes = rng->Between(200, 600);
   limits.short_slices = rng->Between(1, 3);
   limits.short_places = rng->Between(1, 3);
   limits.long_places = rng->Between(1, 3);
-  limits.client_places = rng->Between(1, 2);
+  limits.connection_places = rng->Between(1, 2);
   limits.waiting_max = rng->Between(2, 8);
-  limits.client_waiting_max = rng->Between(1, 4);
+  limits.connection_waiting_max = rng->Between(1, 4);
   const uint64_t answer_bytes = 2000 + value_bytes;
   limits.shared_bytes = rng->Between(1, answer_bytes);
   limits.bytes_max = rng->Between(answer_bytes, 5 * answer_bytes);
   limits.unsent_bytes_max = rng->Between(1, answer_bytes);
-  limits.client_unsent_bytes_max = rng->Between(1, answer_bytes);
+  limits.connection_unsent_bytes_max = rng->Between(1, answer_bytes);
   return limits;
 }
 
@@ -155,6 +156,17 @@ void ChooseLimits(Rng* rng, Plan* plan) {
                  .table_bytes = 400};
 }
 
+// Tiny limits make a few clients compete: their requests wait, overtake each other and are refused.
+void ChooseShares(Rng* rng, NodeOptions* node) {
+  node->clients = rng->Between(1, 3);
+  node->requests.requests_max = rng->Between(3, 12);
+  server::WriteWindowLimits& window = node->requests.window;
+  window.cost_min = window.cost_first = window.cost_of_write;
+  window.cost_max = window.cost_of_write * rng->Between(1, 3);
+  node->scans.reserve_places = rng->Below(2);
+  node->scans.reserve_bytes = rng->Below(4) * node->scans.slice_bytes;
+}
+
 // All times are short, so that each job runs several times.
 void ChooseJobs(Rng* rng, Plan* plan) {
   server::ServerOptions& flags = plan->flags;
@@ -254,6 +266,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   node.lease.request_timeout = std::chrono::milliseconds(node.request_timeout_us / 1000);
 
   // These come last, so that the rest of the plan stays as it is.
+  if (!plan.is_preset && rng.Percent(20)) ChooseShares(&rng, &node);
   for (const Fault fault : limits.without) plan.faults[static_cast<size_t>(fault)] = 0;
   plan.start.heals = plan.of(Fault::kHeal) > 0;
   plan.has_backup = plan.of(Fault::kBackup) + plan.of(Fault::kMishap) > 0;

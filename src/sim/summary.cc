@@ -30,6 +30,8 @@ void RunSummary::Add(const RunSummary& other) {
   configs += other.configs;
   hashes_compared += other.hashes_compared;
   watches.Add(other.watches);
+  writes_delayed += other.writes_delayed;
+  requests_refused += other.requests_refused;
   leases_ended += other.leases_ended;
   lists.Add(other.lists);
   for (size_t i = 0; i < kFaultKinds; ++i) faults[i] += other.faults[i];
@@ -46,14 +48,14 @@ std::string ToString(const RunSummary& summary) {
       "watches: events checked {}, resumed {}, compacted {}, reports of progress {}; "
       "leases ended {}\n"
       "lists: checked {}, overtaken by writes {}, begun again {}, refused {}, cancelled "
-      "{}\nfaults:",
+      "{}\nshares: writes delayed {}, requests refused {}\nfaults:",
       static_cast<double>(summary.micros) / 3.6e9, summary.steps, summary.disk_operations,
       summary.messages, summary.committed, summary.acknowledged, summary.leaders,
       summary.hashes_compared, summary.restarts, summary.refused, summary.healed, summary.snapshots,
       summary.configs, summary.watches.events, summary.watches.resumed, summary.watches.compacted,
       summary.watches.progress, summary.leases_ended, summary.lists.checked,
       summary.lists.overtaken, summary.lists.begun_again, summary.lists.refused,
-      summary.lists.cancelled);
+      summary.lists.cancelled, summary.writes_delayed, summary.requests_refused);
   for (size_t i = 0; i < kFaultKinds; ++i) {
     all += fmt::format(" {} {}", FaultName(static_cast<Fault>(i)), summary.faults[i]);
   }

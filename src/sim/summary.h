@@ -69,6 +69,8 @@ struct RunSummary {
   uint64_t configs = 0;
   uint64_t hashes_compared = 0;
   WatchCounts watches;
+  uint64_t writes_delayed = 0;  // for their fair share
+  uint64_t requests_refused = 0;
   uint64_t leases_ended = 0;
   ListCounts lists;
   std::array<uint64_t, kFaultKinds> faults{};  // how often each kind happened

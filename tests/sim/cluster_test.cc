@@ -51,6 +51,8 @@ TEST(SimClusterTest, FixedSeeds) {
   EXPECT_GT(all.watches.compacted, 0u);
   EXPECT_GT(all.watches.progress, 0u);
   EXPECT_GT(all.leases_ended, 0u);
+  EXPECT_GT(all.writes_delayed, 0u);
+  EXPECT_GT(all.requests_refused, 0u);
   EXPECT_GT(all.lists.overtaken, 0u);
   EXPECT_GT(all.lists.begun_again, 0u);
   EXPECT_GT(all.lists.refused, 0u);

@@ -125,7 +125,7 @@ void ListClients::List(Host* host) {
   });
   asked_[request] = {host, host->epoch()};
   hosts_.On(host, 0, [host, request, range, connection = rng_.Below(3)] {
-    host->node.scans().Add(request, connection, range);
+    host->node.scans().Add(request, host->node.HolderOf(connection), range);
   });
   if (rng_.Percent(10)) {
     hosts_.On(host, rng_.Below(100 * kMillisecond),

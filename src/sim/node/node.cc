@@ -6,6 +6,7 @@
 
 #include "common/coding.h"
 #include "common/crc32c.h"
+#include "common/etcd_errors.h"
 #include "common/mutation.h"
 #include "datadir/open.h"
 #include "sim/machine/seams.h"
@@ -128,6 +129,8 @@ Status SimNode::Recover(Process* process) {
   state.hard_state.commit = process->commit_note.commit();
   server::ReplicaOptions replica = options_.replica;
   replica.election_ticks = raft.election_ticks;
+  process->shares = std::make_unique<server::RequestShares>(
+      options_.requests, std::chrono::microseconds(options_.request_timeout_us), NoMemoryLimit());
   process->replica = std::make_unique<server::Replica>(
       replica, std::make_unique<raft::Core>(raft, state, *recovered.log_store, Rng(rng_.Next())),
       recovered.summary, static_cast<server::ReplicaIo*>(this));
@@ -175,7 +178,17 @@ uint64_t SimNode::wake_at() const {
   return static_cast<uint64_t>(std::chrono::ceil<std::chrono::microseconds>(at).count());
 }
 
+void SimNode::PassWrites() {
+  server::RequestShares& shares = *process_->shares;
+  shares.OnBacklog(core().last_index() - std::min(core().applied(), core().last_index()));
+  if (!shares.has_waiting_writes()) return;
+  for (const server::ReplicaWrite& write : shares.TakeExpired(SteadyNow()))
+    write.done({.status = ErrTimeout()});
+  while (auto write = shares.NextWrite(SteadyNow())) process_->replica->Write(*std::move(write));
+}
+
 void SimNode::Work() {
+  PassWrites();
   process_->replica->Work(SteadyNow(), clock_.micros / 1000);
   if (options_.is_timed) return;
   core().CheckInvariants();
@@ -257,21 +270,43 @@ void SimNode::GiveResult(uint64_t request, const store::ApplyResult& result) {
   process_->answers.push_back(std::move(answer));
 }
 
+void SimNode::RefuseForLoad(uint64_t request) {
+  ++requests_refused_;
+  process_->answers.push_back({.request = request, .status = ErrTooManyRequests()});
+}
+
 void SimNode::Write(uint64_t request, std::string command) {
   if (RefuseIfStuck(request)) return;
   const SimEnv::Scope scope(&env_);
   server::ReplicaWrite write;
   write.id = store::CommandRequestId(command);
   write.command = std::move(command);
-  write.done = [this, request](store::ApplyResult&& result) { GiveResult(request, result); };
   write.deadline = Deadline();
-  process_->replica->Write(std::move(write));
+  const auto type = store::DecodeCommand(write.command)->type;
+  server::RequestShares* const shares = process_->shares.get();
+  const auto claim = server::Claim::ForWrite(type, HolderOf(request % kConnections));
+  const auto ticket =
+      shares->AdmitWrite(server::RequestShares::TakeMemory(NoMemoryLimit(), claim, write));
+  if (!ticket) return RefuseForLoad(request);
+  write.done = [this, request, shares, ticket](store::ApplyResult&& result) {
+    shares->EndWrite(*ticket, /*has_failed=*/!result.status.ok(), SteadyNow());
+    GiveResult(request, result);
+  };
+  if (shares->BeginOrKeep(*ticket, &write, SteadyNow())) {
+    process_->replica->Write(std::move(write));
+  } else {
+    ++writes_delayed_;
+  }
   AfterInput();
 }
 
 void SimNode::ReadKey(uint64_t request, std::string key) {
   if (RefuseIfStuck(request)) return;
-  ReadBarrier([this, request, key = std::move(key)](const Status& status) {
+  server::RequestShares* const shares = process_->shares.get();
+  const auto ticket = shares->AdmitRead({server::Claim::kClient, HolderOf(request % kConnections)});
+  if (!ticket) return RefuseForLoad(request);
+  ReadBarrier([this, request, shares, ticket, key = std::move(key)](const Status& status) {
+    shares->EndRead(*ticket);
     if (status.ok()) {
       GiveValue(request, key);
     } else {

@@ -19,6 +19,7 @@
 #include "raft.pb.h"
 #include "raft/core.h"
 #include "server/replica/replica.h"
+#include "server/replica/request_shares.h"
 #include "sim/machine/disk.h"
 #include "sim/machine/env.h"
 #include "sim/node/lease_service.h"
@@ -37,6 +38,8 @@ struct NodeOptions {
   server::WatchHubOptions watch;
   server::LeaseMemberOptions lease;
   server::ScanLimits scans;
+  server::RequestLimits requests;
+  uint64_t clients = 1;  // among which the connections are divided, for their shares
   std::optional<store::KeyCountLimits> counts;  // none: the product's
   store::LiveIndexLimits live;                  // used only with `counts`
   store::SliceLimits slices;                    // used only with `counts`
@@ -192,6 +195,12 @@ class SimNode : private server::ReplicaIo {
   // These two are as in server::Succession.
   bool OnStreamEnded(NodeId peer) { return process_->replica->OnStreamEnded(peer); }
   void OnPeerGone(NodeId peer) { process_->replica->OnPeerGone(peer); }
+  Holder HolderOf(uint64_t connection) const {
+    return {1 + connection % options_.clients, connection};
+  }
+  // These two count over all runs of the node's process.
+  uint64_t writes_delayed() const { return writes_delayed_; }
+  uint64_t requests_refused() const { return requests_refused_; }
   // Sends a client's write, an encoded command. It always gets an answer.
   void Write(uint64_t request, std::string command);
   void ReadKey(uint64_t request, std::string key);
@@ -251,6 +260,7 @@ class SimNode : private server::ReplicaIo {
   }
 
  private:
+  static constexpr uint64_t kConnections = 6;  // over which the clients' requests arrive
   struct Switch {
     uint64_t staged = 0;
     Index index;
@@ -260,6 +270,7 @@ class SimNode : private server::ReplicaIo {
     std::unique_ptr<store::Engine>& engine = directory->engine;
     datadir::Recovered& recovered = directory->recovered;
     wal::CommitNote commit_note;
+    std::unique_ptr<server::RequestShares> shares;
     std::unique_ptr<server::Replica> replica;
     std::unique_ptr<WatchService> watches;
     std::unique_ptr<LeaseService> leases;
@@ -287,10 +298,13 @@ class SimNode : private server::ReplicaIo {
   // Runs after each input to the replica.
   void AfterInput();
   void Work();
+  // Gives the replica the writes whose turn has come, and fails those that have waited too long.
+  void PassWrites();
   server::Replica::Time SteadyNow() const;
   void GiveResult(uint64_t request, const store::ApplyResult& result);
   // Answers a request as NodeApi does, and returns true, if the member is stuck.
   bool RefuseIfStuck(uint64_t request);
+  void RefuseForLoad(uint64_t request);
   void GiveValue(uint64_t request, const std::string& key);
   uint64_t ApplyEntries(store::ApplyBatch batch);
 
@@ -341,6 +355,8 @@ class SimNode : private server::ReplicaIo {
   SimDisk disk_;
   SimEnv env_;
   uint64_t unsynced_losses_ = 0;
+  uint64_t writes_delayed_ = 0;
+  uint64_t requests_refused_ = 0;
   std::unique_ptr<Process> process_;
 };
 

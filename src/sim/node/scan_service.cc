@@ -19,13 +19,13 @@ ScanService::~ScanService() {
   }
 }
 
-void ScanService::Add(uint64_t request, uint64_t connection, etcdserverpb::RangeRequest range) {
-  const StatusOr<ScanId> id = scheduler_.Add(connection, /*may_refuse=*/true);
+void ScanService::Add(uint64_t request, Holder holder, etcdserverpb::RangeRequest range) {
+  const StatusOr<ScanId> id = scheduler_.Add(holder, /*may_refuse=*/true);
   if (!id.ok()) {
     unsent_.push_back({{.request = request, .status = id.status(), .was_refused = true}});
     return;
   }
-  scans_[*id] = {connection, std::move(range), {.request = request}};
+  scans_[*id] = {holder, std::move(range), {.request = request}};
   TakeTurns();
 }
 
@@ -53,7 +53,7 @@ std::optional<ScanResult> ScanService::Work(Rng* rng) {
     turns_.erase(turn);
     RunSlice(id);
   } else if (!unsent_.empty()) {
-    scheduler_.OnSent(unsent_.front().connection, unsent_.front().bytes);
+    scheduler_.OnSent(unsent_.front().holder, unsent_.front().bytes);
     sent = std::move(unsent_.front().result);
     unsent_.pop_front();
   }
@@ -77,7 +77,7 @@ void ScanService::RunSlice(ScanId id) {
   const size_t bytes = scan.result.response.ByteSizeLong();
   scheduler_.OnAnswer(id, bytes);
   scheduler_.End(id);
-  unsent_.push_back({std::move(scan.result), scan.connection, bytes});
+  unsent_.push_back({std::move(scan.result), scan.holder, bytes});
   scans_.erase(id);
 }
 

@@ -35,7 +35,7 @@ class ScanService {
   ~ScanService();
 
   // Begins a range. It gets exactly one result, unless the node crashes.
-  void Add(uint64_t request, uint64_t connection, etcdserverpb::RangeRequest range);
+  void Add(uint64_t request, Holder holder, etcdserverpb::RangeRequest range);
   // Reports that the client of a request has gone. Does nothing if its scan has ended.
   void Cancel(uint64_t request);
 
@@ -46,7 +46,7 @@ class ScanService {
  private:
   using ScanId = server::ScanScheduler::ScanId;
   struct Scan {
-    uint64_t connection = 0;
+    Holder holder;
     etcdserverpb::RangeRequest range;
     ScanResult result;
     std::unique_ptr<Coroutine> coroutine;  // null: it has not begun
@@ -54,7 +54,7 @@ class ScanService {
   };
   struct Unsent {
     ScanResult result;
-    uint64_t connection = 0;
+    Holder holder;
     size_t bytes = 0;  // as the scheduler counts them
   };
 
