@@ -34,4 +34,5 @@ raftkv_library(raftkv_store
     snapshot/zstd_stream.cc
     records/calendar.cc records/times.cc tables/revision_times.cc
     mvcc/sliced_versions.cc slices/sliced_batch.cc slices/sorted_run.cc
+    mvcc/growth.cc mvcc/prefix_counts.cc records/rules.cc
   DEPENDS raftkv_engine raftkv_proto OpenSSL::Crypto PkgConfig::ZSTD)

@@ -12,6 +12,7 @@
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
 #include "store/records/put_body.h"
+#include "store/records/rules.h"
 #include "store/records/session.h"
 #include "store/records/session_limits.h"
 #include "store/records/shared_calendar.h"
@@ -277,6 +278,14 @@ void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResu
       SetStatus(copy_applier_.Copy(*request, response), result);
       break;
     }
+    case CommandType::kRule: {
+      const auto* change = ParseAllowed<raftkvpb::RuleChange>(command, result);
+      if (change == nullptr) break;
+      auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
+      response->mutable_header()->set_revision(writer_.begin_revision());
+      SetStatus(ChangeRule(*change), result);
+      break;
+    }
   }
 }
 
@@ -312,6 +321,19 @@ void BatchApplier::RaiseRevision(const raftkvpb::RaiseCommand& raise) {
   // A watcher that comes with a revision of the former cluster must learn that it has missed
   // something.
   applied_.compact_revision = raise.revision();
+}
+
+Status BatchApplier::ChangeRule(const raftkvpb::RuleChange& change) {
+  Rules rules = *cluster_->rules;
+  RAFTKV_ASSIGN_OR_RETURN(const raftkvpb::Rule rule, rules.Apply(change));
+  if (change.remove()) {
+    Delete(RuleKey(rule));
+  } else {
+    Put(RuleKey(rule), EncodeRuleRecord(rule));
+  }
+  cluster_->rules = std::make_shared<const Rules>(std::move(rules));
+  cluster_changed_ = true;
+  return Status::Ok();
 }
 
 void BatchApplier::StoreMember(const etcdserverpb::Member& member) {

@@ -24,6 +24,10 @@
 #include "store/tables/lease_table.h"
 #include "store/tables/session_table.h"
 
+namespace raftkvpb {
+class RuleChange;
+}  // namespace raftkvpb
+
 namespace raftkv::store {
 
 // The apply thread owns this object, which lives for one batch. It does not validate requests,
@@ -56,7 +60,7 @@ class BatchApplier {
 
   const AppliedRecord& applied() const { return applied_; }
   BatchWriter& writer() { return writer_; }
-  // Returns whether the batch changed the configuration or the alarms.
+  // Returns whether the batch changed anything in the ClusterState.
   bool cluster_changed() const { return cluster_changed_; }
   // Returns the start of the last term that began in this batch, if one did.
   const std::optional<TermStart>& term_start() const { return term_start_; }
@@ -85,6 +89,7 @@ class BatchApplier {
   const Request* ParseAllowed(const Command& command, ApplyResult* result);
   Status Compact(int64_t revision, etcdserverpb::CompactionResponse* response);
   void RaiseRevision(const raftkvpb::RaiseCommand& raise);
+  Status ChangeRule(const raftkvpb::RuleChange& change);
   void StoreMember(const etcdserverpb::Member& member);
   void TimeRevisions(const Command& command, int64_t revision_before);
   void StoreTimes();

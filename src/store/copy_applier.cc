@@ -167,7 +167,8 @@ Status CopyApplier::Change(const raftkvpb::CopiedChange& change, bool is_compact
   if (change.version() == 0) {
     // A watch may begin at the compact revision, and must then see its deletions.
     if (live || keeps_deletion)
-      writer_->Delete({overlay->Keep(change.key()), previous.mod, previous.lease});
+      writer_->Delete(
+          {overlay->Keep(change.key()), previous.mod, previous.lease, previous.value_bytes()});
     return Status::Ok();
   }
   if (is_compacted) {

@@ -15,7 +15,9 @@
 #include "common/mutation.h"
 #include "store/batch_applier.h"
 #include "store/engine/iterator.h"
+#include "store/mvcc/prefix_counts.h"
 #include "store/records/mvcc.h"
+#include "store/records/rules.h"
 #include "store/slices/state_write.h"
 #include "store/tables/auth_reader.h"
 #include "store/tables/member_reader.h"
@@ -116,7 +118,11 @@ StatusOr<std::unique_ptr<KvStore>> KvStore::Open(Engine* engine, const KeyCountL
 
 KvStore::KvStore(Engine* engine, const KeyCountLimits& counts, const LiveIndexLimits& live,
                  const SliceLimits& slices, FamilyHandle kv, Contents contents)
-    : engine_(engine), count_limits_(counts), live_limits_(live), slices_(engine, slices) {
+    : engine_(engine),
+      count_limits_(counts),
+      live_limits_(live),
+      prefix_counts_(std::make_shared<PrefixCounts>()),
+      slices_(engine, slices) {
   Install(std::move(kv), std::move(contents));
 }
 
@@ -136,7 +142,26 @@ void KvStore::Install(FamilyHandle kv, Contents contents) {
   std::lock_guard lock(mutex_);
   served_.swap(served);  // freeing the former index takes long, and must not hold up readers
   published_ = current_;
+  // Under the mutex, so that a count that begins from now on reads the new family.
+  TrackQuotas(/*has_same_keys=*/false);
+  PublishCluster();
+}
+
+void KvStore::TrackQuotas(bool has_same_keys) {
+  std::vector<std::string> prefixes;
+  for (const auto& [prefix, quota] : cluster_.rules->quotas) prefixes.push_back(prefix);
+  prefix_counts_->Track(std::move(prefixes), current_.revision, has_same_keys);
+}
+
+void KvStore::PublishCluster() {
+  if (published_cluster_.rules != cluster_.rules)
+    rules_stamp_ = cluster_.rules->empty() ? 0 : ++rule_changes_;
   published_cluster_ = cluster_;
+}
+
+std::shared_ptr<const Rules> KvStore::rules() const {
+  std::lock_guard lock(mutex_);
+  return published_cluster_.rules;
 }
 
 void KvStore::SwitchTo(uint64_t staged_id) {
@@ -208,6 +233,8 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   BatchApplier applier(engine_, &*sessions_, &*leases_, &cluster_, &applying_->keys, current_,
                        auth(), applying_->may_keep_values_apart, &batch_, &slices_,
                        observed ? &changes_ : nullptr);
+  std::optional<PrefixChanges> under_quotas = prefix_counts_->BeginBatch();
+  if (under_quotas) applier.writer().SumUpIn(&*under_quotas);
   size_t next = first;
   do {
     applier.Apply(entries[next], awaited[next], &(*results)[next]);
@@ -246,6 +273,8 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const KeyWrites writes =
       is_sliced ? applying_->total.Follow(writer.sliced_writes(), current_.revision, has_gaps)
                 : applying_->total.Follow(*writer.overlay(), current_.revision, has_gaps);
+  if (under_quotas) prefix_counts_->Follow(*under_quotas, current_.revision);
+  if (applier.cluster_changed()) TrackQuotas(/*has_same_keys=*/true);
   puts_ += writes.puts;
   deletes_ += writes.deletes;
   NoteLayout(*writer.view(), applying_);
@@ -367,7 +396,7 @@ void KvStore::Write(rocksdb::WriteBatch* batch) {
 
 void KvStore::Publish(const AppliedRecord& applied, bool cluster_changed) {
   std::lock_guard lock(mutex_);
-  if (cluster_changed) published_cluster_ = cluster_;
+  if (cluster_changed) PublishCluster();
   served_->index.store(applied.position.index);
   served_->revision.store(applied.revision);
   served_->compact_revision.store(applied.compact_revision);

@@ -45,6 +45,8 @@
 
 namespace raftkv::store {
 
+class PrefixCounts;
+
 struct ReadLimits {
   size_t answer_bytes_max = kReadAnswerBytesMax;
   MayGoOn may_go_on = nullptr;
@@ -162,6 +164,21 @@ class KvStore {
   // Sets a function that the apply thread calls when auth_stamp() has changed, before
   // ChangeObserver learns of later writes. It must not block. Call this before the first Apply.
   void SetAuthObserver(std::function<void()> observer) { auth_observer_ = std::move(observer); }
+
+  // Returns the quotas and the limits on clients (records/rules.h) as of the last Apply that returned.
+  // Never null.
+  std::shared_ptr<const Rules> rules() const;
+  // Returns 0 while there are no rules, else a number that changes whenever they do. Takes no lock.
+  // A later call of rules() returns the rules of that stamp, or newer ones.
+  uint64_t rules_stamp() const { return rules_stamp_.load(); }
+  // Returns the use of the prefixes that have quotas. It includes a write before its client is answered.
+  PrefixCounts* prefix_counts() const { return prefix_counts_.get(); }
+  // Completes the count of one of these prefixes, in one pass over its keys. Any thread, but only one
+  // at a time; waits for the disk.
+  Status CountPrefix(std::string_view prefix, const MayGoOn& may_go_on = nullptr) const;
+  // Returns whether the session has come as far as this write, so that applying the write would change
+  // no key. Any thread; may wait for the disk.
+  StatusOr<bool> IsRepeated(const SessionRef& session) const;
 
   // Returns the last configuration applied, or nothing before the first.
   std::optional<Membership> Configuration() const;
@@ -327,6 +344,8 @@ class KvStore {
   void TellLeaseObserver(std::vector<LeaseEvent> events) const;
   void Publish(const AppliedRecord& applied, bool cluster_changed);
   void PublishAlarms();
+  void TrackQuotas(bool has_same_keys);
+  void PublishCluster();  // needs the mutex
   void PublishAuth(std::shared_ptr<const AuthState> auth);
   void Report(int64_t before, const std::vector<Change>& changes, bool complete,
               std::optional<KeyBounds> bounds = std::nullopt) const;
@@ -335,6 +354,7 @@ class KvStore {
   Engine* const engine_;
   const KeyCountLimits count_limits_;
   const LiveIndexLimits live_limits_;
+  const std::shared_ptr<PrefixCounts> prefix_counts_;
   std::function<void(std::vector<LeaseEvent>)> lease_observer_;
   std::function<void()> auth_observer_;
   std::function<void()> cluster_observer_;
@@ -355,6 +375,7 @@ class KvStore {
   mutable HeldHistory held_history_;
   std::atomic<ChangeObserver*> observer_{nullptr};
   std::atomic<uint64_t> auth_stamp_{0};
+  std::atomic<uint64_t> rules_stamp_{0};
   std::atomic<uint8_t> raised_alarms_{0};  // one bit for each field of RaisedAlarms
   mutable std::atomic<uint64_t> damaged_reads_{0};
   std::atomic<uint64_t> moved_value_bytes_{0};
@@ -367,6 +388,7 @@ class KvStore {
   std::shared_ptr<Served> served_;
   AppliedRecord published_;
   ClusterState published_cluster_;
+  uint64_t rule_changes_ = 0;
   TermStart term_start_;
   std::shared_ptr<const AuthState> auth_;
 };

@@ -13,8 +13,10 @@
 #include "store/kv_store.h"
 #include "store/mvcc/delete_count.h"
 #include "store/mvcc/live_hash.h"
+#include "store/mvcc/prefix_counts.h"
 #include "store/mvcc/take_view.h"
 #include "store/mvcc/txn.h"
+#include "store/records/session.h"
 #include "store/tables/lease_reader.h"
 #include "store/validate.h"
 
@@ -233,6 +235,29 @@ Status KvStore::ReadInBulk(const MayGoOn& may_go_on, const ViewReader& read) con
   });
   view.Supervise(&may_go_on);
   return NoteDamage(read(&view, bounds));
+}
+
+Status KvStore::CountPrefix(std::string_view prefix, const MayGoOn& may_go_on) const {
+  while (const std::optional<PrefixCounts::Pass> pass = prefix_counts_->BeginPass(prefix)) {
+    RAFTKV_RETURN_IF_ERROR(ReadInBulk(may_go_on, [&](MvccView* view, const ReadBounds& bounds) {
+      // A compaction has come between the two steps. The next pass has a newer revision.
+      if (bounds.compact_revision > pass->revision) return Status::Ok();
+      return prefix_counts_->RunPass(*pass, view);
+    }));
+  }
+  return Status::Ok();
+}
+
+StatusOr<bool> KvStore::IsRepeated(const SessionRef& session) const {
+  const std::shared_ptr<Served> served = Serve();
+  const std::string key = SessionKey(session.client);
+  rocksdb::PinnableSlice bytes;
+  const rocksdb::Status status = engine_->db()->Get({}, served->kv.get(), key, &bytes);
+  if (status.IsNotFound()) return false;
+  RAFTKV_RETURN_IF_ERROR(NoteDamage(FromRocksDb(status, "kv: read a session")));
+  const StatusOr<SessionRecord> record = DecodeSessionRecord(key, bytes.ToStringView());
+  if (!record.ok()) return NoteDamage(record.status());
+  return session.sequence <= record->sequence;
 }
 
 StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bool()>& stop) const {

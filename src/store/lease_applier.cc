@@ -60,7 +60,8 @@ void LeaseApplier::DeleteKeys(int64_t id, std::span<const std::string_view> keys
   std::vector<BatchWriter::LiveKey> found;
   const auto note = [&](const KeyVersion& version) {
     const std::string_view next = keys[found.size()];
-    if (version.lease == id && version.key == next) found.push_back({next, version.mod, id});
+    if (version.lease == id && version.key == next)
+      found.push_back({next, version.mod, id, version.value_bytes()});
   };
   // The keys of a large lease mostly lie together, and then one scan is much faster than a search for
   // each. The scan gives up if it meets too many others.

@@ -6,6 +6,7 @@
 #include "common/check.h"
 #include "common/etcd_errors.h"
 #include "common/mutation.h"
+#include "rules.pb.h"
 #include "store/rights/authorize.h"
 
 namespace raftkv::store {
@@ -33,6 +34,7 @@ template Status RightsApplier::Check(const Command&, const etcdserverpb::LeaseRe
 template Status RightsApplier::Check(const Command&, const rights::Change&) const;
 template Status RightsApplier::Check(const Command&, const raftkvpb::RaiseCommand&) const;
 template Status RightsApplier::Check(const Command&, const raftkvpb::CopyRequest&) const;
+template Status RightsApplier::Check(const Command&, const raftkvpb::RuleChange&) const;
 
 Status RightsApplier::CheckLease(const Rights& rights, int64_t id) const {
   return leases_->HasKeyOutside(id, rights.writes) ? ErrPermissionDenied() : Status::Ok();

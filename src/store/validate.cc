@@ -15,6 +15,7 @@
 #include "store/copy_applier.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
+#include "store/records/rules.h"
 #include "store/records/session_limits.h"
 
 namespace raftkv::store {
@@ -272,6 +273,10 @@ Status ValidateCommand(std::string_view payload) {
     case CommandType::kCopy: {
       RAFTKV_ASSIGN_OR_RETURN(const auto copy, ParseBody<raftkvpb::CopyRequest>(command));
       return ValidateCopy(copy);
+    }
+    case CommandType::kRule: {
+      RAFTKV_ASSIGN_OR_RETURN(const auto change, ParseBody<raftkvpb::RuleChange>(command));
+      return ValidateRuleChange(change);
     }
   }
   return {Code::kCorruption, "a command of unknown type"};

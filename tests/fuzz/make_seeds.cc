@@ -21,6 +21,7 @@
 #include "store/records/lease.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
+#include "store/records/rules.h"
 #include "store/records/session.h"
 #include "store/records/session_limits.h"
 #include "store/snapshot/sha256.h"
@@ -170,8 +171,12 @@ Seeds Commands() {
   raftkvpb::RaiseCommand raise;
   raise.set_revision(100);
   raise.set_restored_at(5);
+  raftkvpb::RuleChange rule;
+  rule.mutable_rule()->mutable_quota()->set_prefix("a/");
+  rule.mutable_rule()->mutable_quota()->set_max_keys(300);
   const store::Caller caller{"user", 300};
   return {
+      {"rule", store::EncodeCommand(CommandType::kRule, 7, {}, rule.SerializeAsString())},
       {"raise_revision",
        store::EncodeCommand(CommandType::kRaiseRevision, 7, {}, raise.SerializeAsString())},
       {"put_by_user",
@@ -228,6 +233,10 @@ std::map<std::string, std::pair<std::string, std::string>> KvRecords() {
   kv["member"] = {member_key, store::EncodeMemberRecord(member_key, "\x12\x02n1")};
   const std::string alarm_key = store::AlarmKey(NodeId(2), 1);
   kv["alarm"] = {alarm_key, store::EncodeEmptyRecord(alarm_key)};
+  raftkvpb::Rule rule;
+  rule.mutable_quota()->set_prefix("a/");
+  rule.mutable_quota()->set_max_keys(300);
+  kv["rule"] = {store::RuleKey(rule), store::EncodeRuleRecord(rule)};
   const std::string lease_key = store::LeaseKey(-3);
   kv["lease"] = {lease_key, store::EncodeLeaseRecord(
                                 lease_key, {.id = -3, .ttl_s = 600, .granted = Index(5)})};

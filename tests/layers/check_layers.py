@@ -46,7 +46,7 @@ sys/stat.h sys/statvfs.h sys/time.h sys/types.h sys/uio.h sys/un.h sys/wait.h un
 netinet/tcp.h arpa/inet.h stdio.h sys/prctl.h sys/utsname.h termios.h malloc.h
 """.split())
 
-MESSAGES = r"(auth|kv|revisions|rights|rpc)\.pb\.h"
+MESSAGES = r"(auth|kv|revisions|rights|rpc|rules)\.pb\.h"
 ANYTHING = r".*"
 
 

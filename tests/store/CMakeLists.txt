@@ -9,7 +9,7 @@ raftkv_test(store_test
           command_test.cc copy_test.cc damaged_tables_test.cc delete_count_test.cc in_memory_test.cc key_set_test.cc
           kv_store_test.cc lease_test.cc mvcc_test.cc put_body_test.cc raise_revision_test.cc read_cost_test.cc
           rights_applier_test.cc scenario_test.cc session_limits_test.cc snapshot_test.cc value_layout_test.cc
-          aged_store_test.cc calendar_test.cc revision_times_test.cc slices_test.cc
+          aged_store_test.cc calendar_test.cc revision_times_test.cc slices_test.cc rules_test.cc
   DEPENDS raftkv_store_harness)
 
 # The parts that have threads.
@@ -19,6 +19,7 @@ raftkv_test(store_threads_test
 
 raftkv_test(store_model_test
   SOURCES model_test.cc random_requests.cc reference_model.cc rights_model_test.cc spilled_reads_test.cc
+          prefix_counts_test.cc
           ${CMAKE_SOURCE_DIR}/src/sim/judges/rights_model.cc
   DEPENDS raftkv_store_harness
   E2E *

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "revisions.pb.h"
+#include "rules.pb.h"
 #include "store/records/record_kinds.h"
 #include "store/records/session_limits.h"
 #include "store/rights_changes.h"
@@ -94,6 +95,13 @@ class AgedStore {
     request.set_alarm(etcdserverpb::NOSPACE);
     return request;
   }
+  static raftkvpb::RuleChange QuotaOn(const std::string& prefix, bool remove = false) {
+    raftkvpb::RuleChange change;
+    change.mutable_rule()->mutable_quota()->set_prefix(prefix);
+    change.mutable_rule()->mutable_quota()->set_max_keys(1);
+    change.set_remove(remove);
+    return change;
+  }
   static etcdserverpb::Member Attributes() {
     etcdserverpb::Member member;
     member.set_id(1);
@@ -138,6 +146,8 @@ class AgedStore {
       Write(CommandType::kAuth, change);
     }
     for (const bool is_raised : {false, true}) Write(CommandType::kAlarm, AlarmOf(is_raised));
+    for (const bool remove : {false, true}) Write(CommandType::kRule, QuotaOn(number, remove));
+    Write(CommandType::kRule, QuotaOn("queue/"));
     Write(CommandType::kMemberAttributes, Attributes());
     Membership membership;
     membership.voters = {NodeId(1)};
@@ -207,6 +217,7 @@ class AgedStore {
     Count("end of a session", [&] { return Apply(CommandType::kPut, put, {"other", 1}); });
     Try(CommandType::kAuth, AddUser("new"));
     Try(CommandType::kAlarm, AlarmOf(false));
+    Try(CommandType::kRule, QuotaOn("new/"));
     Try(CommandType::kMemberAttributes, Attributes());
     Count("members", [&] { return store().Members().empty() ? ErrReadCancelled() : Status::Ok(); });
     Count("time", [&] { return store().ReadTimes().value()->TimeOf(store().revision()).status(); });

@@ -142,7 +142,8 @@ TEST(Command, UsersNeedFeatureLevel4) {
   EXPECT_EQ(level(CommandType::kAuth, std::nullopt), 4u);
   EXPECT_EQ(level(CommandType::kRaiseRevision, Caller{}), 5u);
   EXPECT_EQ(level(CommandType::kCopy, Caller{}), 6u);
-  EXPECT_EQ(FeatureLevelOf("\x01\x0f"), kFeatureLevel + 1) << "a type of a later version";
+  EXPECT_EQ(level(CommandType::kRule, Caller{}), 9u);
+  EXPECT_EQ(FeatureLevelOf("\x01\x10"), kFeatureLevel + 1) << "a type of a later version";
   EXPECT_EQ(FeatureLevelOf(""), kFeatureLevel + 1);
 }
 

@@ -14,6 +14,7 @@ inline constexpr char kLeaseKeyKind = 'k';
 inline constexpr char kLeaseKind = 'l';
 inline constexpr char kMemberKind = 'm';
 inline constexpr char kRoleKind = 'o';
+inline constexpr char kRuleKind = 'q';
 inline constexpr char kRevisionKind = 'r';
 inline constexpr char kSessionKind = 's';
 inline constexpr char kTimeKind = 't';

@@ -107,11 +107,22 @@ void BatchWriter::Put(std::string_view key, std::string_view value, int64_t leas
                      .value = value};
   const int64_t lease_before = previous ? previous->lease : 0;
   if (lease != lease_before) leases_->Move(key, lease_before, lease);
+  if (sums_ != nullptr) {
+    sums_->Add(key, KeysAndBytes::OfKey(key, value.size()));
+    if (previous != nullptr) SumUpDeletion({key, previous->mod, 0, previous->value_bytes()});
+  }
   Write(version, previous ? previous->mod : Revision{});
+}
+
+// A migration passes versions without a revision for keys that don't exist here.
+void BatchWriter::SumUpDeletion(const LiveKey& live) {
+  if (sums_ != nullptr && live.mod.main != 0)
+    sums_->Add(live.key, -KeysAndBytes::OfKey(live.key, live.value_bytes));
 }
 
 void BatchWriter::Delete(const LiveKey& live) {
   if (live.lease != 0) leases_->Move(live.key, live.lease, 0);
+  SumUpDeletion(live);
   Write({.key = live.key, .mod = {revision_ + 1, sub_}, .tombstone = true}, live.mod);
 }
 
@@ -143,6 +154,7 @@ void BatchWriter::DeleteInOrder(std::span<const LiveKey> keys) {
   for (const LiveKey& live : keys) {
     if (live.lease != 0) leases_->Move(live.key, live.lease, 0);
     sliced_.Note(live.key);
+    SumUpDeletion(live);
   }
   sub_ += static_cast<uint32_t>(keys.size());
   sliced_writes_.deletes += keys.size();

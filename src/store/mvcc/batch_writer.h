@@ -19,6 +19,7 @@
 #include "store/mvcc/key_total.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/mvcc/overlay.h"
+#include "store/mvcc/prefix_set.h"
 #include "store/mvcc/sliced_versions.h"
 #include "store/tables/lease_table.h"
 
@@ -51,15 +52,18 @@ class BatchWriter {
   // before reading for a change.
   size_t MakeRoom();
   void AllowApartValues(bool allowed) { may_keep_apart_ = allowed; }
+  // Adds all later changes to `sums`, which must outlive them.
+  void SumUpIn(PrefixChanges* sums) { sums_ = sums; }
 
   // Writes a key. `previous` is what view()->Get found at revision(), null if there is no such key.
   // It may still point into the view.
   void Put(std::string_view key, std::string_view value, int64_t lease, const KeyVersion* previous);
-  // Names a key with the revision and the lease of its live version.
+  // Names a key with the revision, the lease and the value's size of its live version.
   struct LiveKey {
     std::string_view key;
     Revision mod;
     int64_t lease = 0;
+    size_t value_bytes = 0;
   };
   void Delete(const LiveKey& live);
   // Deletes keys that are in order. Like MakeRoom, this may end a slice.
@@ -91,6 +95,7 @@ class BatchWriter {
   rocksdb::WriteBatch* batch() { return batch_; }
 
  private:
+  void SumUpDeletion(const LiveKey& live);
   void EndSlice();
   void WidenSlicedBounds(std::string_view lowest, std::string_view highest);
   void AddVersions(bool is_slice);
@@ -105,6 +110,7 @@ class BatchWriter {
   rocksdb::WriteBatch* batch_;
   SlicedBatch* const slices_;
   std::vector<Change>* changes_;
+  PrefixChanges* sums_ = nullptr;
   bool may_keep_apart_ = false;
   bool has_apart_ = false;
   SlicedVersions sliced_;

@@ -146,7 +146,8 @@ StatusOr<std::string> Transaction::DeleteSome(const KeyRange& range, bool prev_k
       return false;
     }
     free_bytes -= std::min(free_bytes, VersionBytes(version.key));
-    found.push_back({writer_->overlay()->Keep(version.key), version.mod, version.lease});
+    found.push_back(
+        {writer_->overlay()->Keep(version.key), version.mod, version.lease, version.value_bytes()});
     if (!prev_kv || !room_.open()) return true;
     if (room_.Take(AnswerBytes(version))) {
       loaded = view_->LoadValue(&version);
@@ -176,6 +177,23 @@ Status Transaction::Run(const TxnRequest& request, etcdserverpb::TxnResponse* re
   RAFTKV_RETURN_IF_ERROR(Execute(request, response));
   response->mutable_header()->set_revision(bounds().revision);
   return Status::Ok();
+}
+
+StatusOr<std::vector<const RequestOp*>> Transaction::TakenOps(const TxnRequest& request) {
+  RAFTKV_RETURN_IF_ERROR(Decide(request));
+  std::vector<const RequestOp*> taken;
+  AddTakenOps(request, &taken);
+  return taken;
+}
+
+void Transaction::AddTakenOps(const TxnRequest& request, std::vector<const RequestOp*>* taken) {
+  for (const RequestOp& op : NextBranch(request)) {
+    if (op.has_request_txn()) {
+      AddTakenOps(op.request_txn(), taken);
+    } else {
+      taken->push_back(&op);
+    }
+  }
 }
 
 Status Transaction::Decide(const TxnRequest& request) {

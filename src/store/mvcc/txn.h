@@ -43,6 +43,9 @@ class Transaction {
   Status DeleteRange(const etcdserverpb::DeleteRangeRequest& request,
                      etcdserverpb::DeleteRangeResponse* response);
   Status Run(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse* response);
+  // Returns the ranges, puts and deletes that Run would carry out, and changes nothing.
+  StatusOr<std::vector<const etcdserverpb::RequestOp*>> TakenOps(
+      const etcdserverpb::TxnRequest& request);
 
   // Returns the answer's memory budget. The response lacks whatever did not fit into the budget. If
   // the answer was given up, only the response's header is meaningful.
@@ -57,6 +60,8 @@ class Transaction {
   Status Decide(const etcdserverpb::TxnRequest& request);
   StatusOr<bool> Holds(const etcdserverpb::Compare& compare);
   const Ops& NextBranch(const etcdserverpb::TxnRequest& request, bool* succeeded = nullptr);
+  void AddTakenOps(const etcdserverpb::TxnRequest& request,
+                   std::vector<const etcdserverpb::RequestOp*>* taken);
   Status CheckBranch(const etcdserverpb::TxnRequest& request, OpCheck check);
   Status CheckPut(const etcdserverpb::RequestOp& op);
   Status CheckRange(const etcdserverpb::RequestOp& op);

@@ -21,7 +21,7 @@ Status BadCommand(const std::string& what) { return {Code::kCorruption, "command
 
 bool IsKnownType(uint8_t type) {
   return type >= static_cast<uint8_t>(CommandType::kPut) &&
-         type <= static_cast<uint8_t>(CommandType::kCopy);
+         type <= static_cast<uint8_t>(CommandType::kRule);
 }
 
 }  // namespace
@@ -56,6 +56,8 @@ std::string_view CommandTypeName(CommandType type) {
       return "raise_revision";
     case CommandType::kCopy:
       return "copy";
+    case CommandType::kRule:
+      return "rule";
   }
   return "unknown";
 }
@@ -101,6 +103,7 @@ uint32_t FeatureLevelOf(std::string_view payload) {
   if (!IsKnownType(type)) return kFeatureLevel + 1;
   if (type == static_cast<uint8_t>(CommandType::kRaiseRevision)) return kFeatureLevelOfRaise;
   if (type == static_cast<uint8_t>(CommandType::kCopy)) return kFeatureLevelOfCopy;
+  if (type == static_cast<uint8_t>(CommandType::kRule)) return kFeatureLevelOfRules;
   const bool has_caller =
       payload.size() > kFlagsOffset && (payload[kFlagsOffset] & kCallerFlag) != 0;
   if (has_caller || type == static_cast<uint8_t>(CommandType::kAuth)) return kFeatureLevelOfAuth;

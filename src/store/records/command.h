@@ -12,7 +12,7 @@
 //            for kAlarm etcdserverpb.AlarmRequest, for kSessionLimits two varints
 //            (session_limits.h), for kLeaseExpire and kLeaseCheckpoint the lists of lease.h, for
 //            kAuth raftkv.rights.Change, for kRaiseRevision raftkvpb.RaiseCommand, for kCopy
-//            raftkvpb.CopyRequest
+//            raftkvpb.CopyRequest, for kRule raftkvpb.RuleChange
 #pragma once
 
 #include <cstddef>
@@ -42,6 +42,7 @@ enum class CommandType : uint8_t {
   kAuth = 12,             // changes users or roles, or turns authentication on or off
   kRaiseRevision = 13,    // skips revisions and compacts, after a restore or for a migration
   kCopy = 14,             // appends revisions of another cluster, for a migration
+  kRule = 15,             // sets or removes a quota, or a limit on a client
 };
 
 std::string_view CommandTypeName(CommandType type);
@@ -57,6 +58,7 @@ std::string_view CommandTypeName(CommandType type);
 //   6  kCopy.
 //   7  the same; members publish their history, and check each other's.
 //   8  the same; members apply a large entry in bounded memory.
+//   9  kRule.
 inline constexpr uint32_t kFeatureLevelOfLeases = 3;
 inline constexpr uint32_t kFeatureLevelOfAuth = 4;
 inline constexpr uint32_t kFeatureLevelOfRaise = 5;
@@ -64,7 +66,8 @@ inline constexpr uint32_t kFeatureLevelOfApartValues = 5;
 inline constexpr uint32_t kFeatureLevelOfCopy = 6;
 inline constexpr uint32_t kFeatureLevelOfHistories = 7;
 inline constexpr uint32_t kFeatureLevelOfSlices = 8;
-inline constexpr uint32_t kFeatureLevel = 8;
+inline constexpr uint32_t kFeatureLevelOfRules = 9;
+inline constexpr uint32_t kFeatureLevel = 9;
 
 // Returns the lowest feature level at which a member can apply this encoded command. It is above
 // kFeatureLevel for a type that this version does not know.

@@ -13,6 +13,7 @@
 #include "store/records/lease.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
+#include "store/records/rules.h"
 #include "store/records/session.h"
 #include "store/records/times.h"
 #include "store/records/value_record.h"
@@ -93,6 +94,10 @@ Status CheckAlarmRecord(std::string_view key, std::string_view record) {
   return DecodeEmptyRecord(key, record);
 }
 
+Status CheckRuleRecord(std::string_view key, std::string_view record) {
+  return DecodeRuleRecord(key, record).status();
+}
+
 Status CheckSessionRecord(std::string_view key, std::string_view record) {
   std::string_view client;
   RAFTKV_RETURN_IF_ERROR(DecodeSessionKey(key, &client));
@@ -155,6 +160,7 @@ constexpr RecordKind kBuiltInKinds[] = {
      .check = CheckRightsRecord,
      .on_restore = OnRestore::kKeepWithAuth,
      .salvaged_alone = false},
+    {.letter = kRuleKind, .name = "quotas and limits on clients", .check = CheckRuleRecord},
     {.letter = kRevisionKind,
      .name = "entries of the revision index",
      .check = CheckRevisionRecord,

@@ -9,10 +9,26 @@
 #include "store/records/alarm.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
+#include "store/records/rules.h"
 #include "store/records/times.h"
 #include "store/tables/bounded_iterator.h"
 
 namespace raftkv::store {
+namespace {
+
+StatusOr<std::shared_ptr<const Rules>> ReadRules(rocksdb::DB* db, const FamilyHandle& kv) {
+  Rules rules;
+  const BoundedIterator it(db, kv.get(), std::string(1, kRuleKind + 1));
+  for (it->Seek(std::string(1, kRuleKind)); it->Valid(); it->Next()) {
+    RAFTKV_ASSIGN_OR_RETURN(const raftkvpb::Rule rule,
+                            DecodeRuleRecord(it->key().ToStringView(), it->value().ToStringView()));
+    rules.Load(rule);
+  }
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the quotas and limits"));
+  return std::make_shared<const Rules>(std::move(rules));
+}
+
+}  // namespace
 
 StatusOr<ClusterState> ReadClusterState(rocksdb::DB* db, const FamilyHandle& kv) {
   ClusterState state;
@@ -36,6 +52,7 @@ StatusOr<ClusterState> ReadClusterState(rocksdb::DB* db, const FamilyHandle& kv)
     state.alarms.insert(alarm);
   }
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the alarms"));
+  RAFTKV_ASSIGN_OR_RETURN(state.rules, ReadRules(db, kv));
   return state;
 }
 

@@ -5,6 +5,7 @@
 #include <compare>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 
@@ -16,6 +17,8 @@
 #include "store/records/calendar.h"
 
 namespace raftkv::store {
+
+struct Rules;
 
 struct Alarm {
   NodeId member;
@@ -31,13 +34,15 @@ struct TermStart {
   int64_t after_revision = 0;
 };
 
-// Holds the configuration, the alarms and the calendar. They are equal on every node that applied the
-// same entries.
+// Holds the configuration, the alarms, the calendar and the rules. They are equal on every node that
+// applied the same entries.
 struct ClusterState {
   // The last configuration applied; none before the first.
   std::optional<Membership> configuration;
   std::set<Alarm> alarms;  // the alarms that are raised
   Calendar calendar;
+  // Each change makes a new object. ReadClusterState never leaves this null.
+  std::shared_ptr<const Rules> rules;
   // What members have published. ReadClusterState leaves this to ReadMembers.
   std::map<NodeId, etcdserverpb::Member> members;
 

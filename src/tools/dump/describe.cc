@@ -8,6 +8,7 @@
 #include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
+#include "rules.pb.h"
 #include "store/records/calendar.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
@@ -158,6 +159,24 @@ Json Describe(const rights::Change& change, const DescribeOptions&) {
   return about("nothing", "", "");
 }
 
+Json Describe(const raftkvpb::RuleChange& change, const DescribeOptions& /*options*/) {
+  Json json{{"op", "rule"}, {"change", change.remove() ? "remove" : "set"}};
+  if (change.rule().has_quota()) {
+    const raftkvpb::Quota& quota = change.rule().quota();
+    json["prefix"] = ToBase64(quota.prefix());
+    if (quota.has_max_bytes()) json["max_bytes"] = quota.max_bytes();
+    if (quota.has_max_keys()) json["max_keys"] = quota.max_keys();
+    if (quota.warn_only()) json["warn_only"] = true;
+    return json;
+  }
+  const raftkvpb::ClientLimit& limit = change.rule().client_limit();
+  json["kind"] = raftkvpb::ClientLimit::Kind_Name(limit.kind());
+  json["name"] = limit.name();
+  if (limit.requests_per_second() != 0) json["requests_per_second"] = limit.requests_per_second();
+  if (limit.bytes_per_second() != 0) json["bytes_per_second"] = limit.bytes_per_second();
+  return json;
+}
+
 Json IdsJson(const std::set<NodeId>& ids) {
   Json json = Json::array();
   for (const NodeId id : ids) json.push_back(IdText(id.value()));
@@ -217,6 +236,8 @@ StatusOr<Json> DescribeBody(const store::Command& command, const DescribeOptions
     }
     case store::CommandType::kAuth:
       return ParseAndDescribe<rights::Change>(command.body, options);
+    case store::CommandType::kRule:
+      return ParseAndDescribe<raftkvpb::RuleChange>(command.body, options);
     case store::CommandType::kCopy:
       return ParseAndDescribe<raftkvpb::CopyRequest>(command.body, options);
     case store::CommandType::kRaiseRevision:
@@ -266,10 +287,23 @@ std::string AuthText(const Json& op) {
   return out;
 }
 
+std::string RuleText(const Json& op) {
+  std::string out = op["change"].get<std::string>();
+  out += op.contains("prefix") ? " the quota on " + QuoteText(Decoded(op["prefix"]))
+                               : " the limit on " + op["kind"].get<std::string>() + " " +
+                                     QuoteText(op["name"].get<std::string>());
+  for (const char* field :
+       {"max_bytes", "max_keys", "warn_only", "requests_per_second", "bytes_per_second"}) {
+    if (op.contains(field)) out += std::string(", ") + field + " " + op[field].dump();
+  }
+  return out;
+}
+
 std::string OpText(const Json& op) {
   const auto& name = op["op"].get_ref<const std::string&>();
   std::string out = name;
   if (name == "auth") return AuthText(op);
+  if (name == "rule") return RuleText(op);
   if (name == "txn") {
     return out + " if " + op["compares"].dump() + " compares hold " + OpsText(op["success"]) +
            " else " + OpsText(op["failure"]);

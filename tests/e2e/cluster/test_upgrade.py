@@ -51,7 +51,7 @@ def restart_each(nodes, binary, workload, rng):
         workload.wait_acked(100)
 
 
-LEVEL = 8  # kFeatureLevel in src/store/records/command.h
+LEVEL = 9  # kFeatureLevel in src/store/records/command.h
 
 
 @pytest.mark.deadline(1500)

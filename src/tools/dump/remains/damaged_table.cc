@@ -19,7 +19,7 @@ namespace {
 // A table that was written during a read can have several records for such a key, the newest first.
 bool ChangesInPlace(std::string_view key) {
   return store::IsRightsKind(key.front()) || key.front() == store::kLeaseKind ||
-         key.front() == store::kSessionKind;
+         key.front() == store::kSessionKind || key.front() == store::kRuleKind;
 }
 
 class TableSurvey {

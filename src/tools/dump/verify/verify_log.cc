@@ -13,6 +13,7 @@
 #include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
+#include "rules.pb.h"
 #include "store/engine/identity_codec.h"
 #include "store/engine/iterator.h"
 #include "store/records/command.h"
@@ -82,6 +83,9 @@ Status CheckCommand(std::string_view payload) {
       break;
     case store::CommandType::kAuth:
       parses = Parses<rights::Change>(command.body);
+      break;
+    case store::CommandType::kRule:
+      parses = Parses<raftkvpb::RuleChange>(command.body);
       break;
     case store::CommandType::kCopy:
       parses = Parses<raftkvpb::CopyRequest>(command.body);

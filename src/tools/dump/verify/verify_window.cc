@@ -75,6 +75,7 @@ StatusOr<Change> ChangeOf(const wal::EntryView& entry, bool may_refuse) {
     case store::CommandType::kSessionLimits:
     case store::CommandType::kLeaseGrant:
     case store::CommandType::kLeaseCheckpoint:
+    case store::CommandType::kRule:
       break;
     case store::CommandType::kAuth: {
       rights::Change rights;
