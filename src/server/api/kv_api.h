@@ -3,6 +3,7 @@
 
 #include "rpc.pb.h"
 #include "server/api/alarms.h"
+#include "server/api/quotas/quota_guard.h"
 #include "server/api/read_lanes.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
@@ -17,12 +18,13 @@ class KvApi {
   // Keeps the pointers, which must outlive this object. `txn_ops_max` limits the operations of a
   // transaction's branch.
   KvApi(RequestPath* path, const Alarms* alarms, store::KvStore* store,
-        store::ApplyLoop* apply_loop, ReadLanes* lanes, int txn_ops_max)
+        store::ApplyLoop* apply_loop, ReadLanes* lanes, QuotaGuard* quotas, int txn_ops_max)
       : path_(path),
         alarms_(alarms),
         store_(store),
         apply_loop_(apply_loop),
         lanes_(lanes),
+        quotas_(quotas),
         txn_ops_max_(txn_ops_max) {}
 
   void Range(etcdserverpb::RangeRequest request, const RequestContext& context,
@@ -37,10 +39,13 @@ class KvApi {
                Done<etcdserverpb::CompactionResponse> done);
 
  private:
-  // Proposes a change of the data, unless a member is known to be corrupt.
+  // Proposes a change of the data, unless a member is known to be corrupt, or a quota has no room.
   template <typename Request, typename Response>
   void Write(store::CommandType type, const Request& request, const RequestContext& context,
              Done<Response> done);
+  template <typename Request, typename Response>
+  void WriteWithinQuotas(store::CommandType type, const Request& request,
+                         const RequestContext& context, Done<Response> done);
   // Calls Write, unless the request deletes too many keys. They are counted in the lanes, because
   // there may be many.
   template <typename Request, typename Response>
@@ -52,6 +57,7 @@ class KvApi {
   store::KvStore* const store_;
   store::ApplyLoop* const apply_loop_;
   ReadLanes* const lanes_;
+  QuotaGuard* const quotas_;
   const int txn_ops_max_;
 };
 

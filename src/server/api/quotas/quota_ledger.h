@@ -1,0 +1,64 @@
+// Keeps the state of all quotas at one member, and admits a write only if it fits each of them.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/machine/mutex.h"
+#include "server/api/quotas/quota_state.h"
+#include "store/kv_store.h"
+#include "store/mvcc/prefix_set.h"
+
+namespace raftkv::server {
+
+// Says how much room an admitted write holds under which quotas.
+using QuotaClaim = std::vector<std::pair<std::shared_ptr<QuotaState>, store::KeysAndBytes>>;
+
+// Thread-safe. It has no clock, and never waits for the disk.
+class QuotaLedger {
+ public:
+  using Time = QuotaState::Time;
+
+  struct Decision {
+    QuotaVerdict verdict = QuotaVerdict::kAdmit;
+    QuotaClaim claim;  // with kAdmit; it must be released
+    Status refusal;    // with kRefuse, if that is final
+  };
+  struct News {
+    std::string text;
+    bool is_warning = false;
+  };
+
+  // `store` must outlive this object.
+  explicit QuotaLedger(const store::KvStore* store);
+
+  // Returns what collects a write's growth under the present quotas.
+  store::PrefixChanges NoGrowth();
+  // Judges a write. Only a refusal that `is_final` is counted, and can close a prefix.
+  Decision Decide(const store::PrefixChanges& growth, bool is_final, Time now);
+  // Call this when the write has its result.
+  void Release(const QuotaClaim& claim);
+
+  // Looks at all quotas, and returns what has happened to them since the last call.
+  std::vector<News> Step(Time now);
+  std::vector<raftkvpb::QuotaUse> Report(Time now);
+
+ private:
+  void FollowRules() RAFTKV_LOCK_RULE(requires_capability(mutex_));
+  void Observe(QuotaState* state, Time now) const;
+
+  const store::KvStore* const store_;
+
+  Mutex mutex_;
+  uint64_t stamp_ RAFTKV_GUARDED_BY(mutex_) = 0;
+  std::map<std::string, std::shared_ptr<QuotaState>> states_ RAFTKV_GUARDED_BY(mutex_);
+  std::shared_ptr<const store::PrefixSet> prefixes_ RAFTKV_GUARDED_BY(mutex_) =
+      std::make_shared<const store::PrefixSet>(std::vector<std::string>());
+  std::vector<News> news_ RAFTKV_GUARDED_BY(mutex_);
+};
+
+}  // namespace raftkv::server

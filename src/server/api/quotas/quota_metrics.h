@@ -1,0 +1,12 @@
+// Exports the use of the quotas to Prometheus.
+#pragma once
+
+#include "server/api/quotas/quota_guard.h"
+#include "server/metrics/metrics.h"
+#include "store/kv_store.h"
+
+namespace raftkv::server {
+
+void AddMetrics(Metrics* metrics, QuotaGuard* quotas, const store::KvStore* state);
+
+}  // namespace raftkv::server

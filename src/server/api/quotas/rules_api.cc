@@ -1,0 +1,39 @@
+#include "server/api/quotas/rules_api.h"
+
+#include <chrono>
+#include <utility>
+#include <vector>
+
+namespace raftkv::server {
+
+// No alarm forbids this: a quota is most needed when the disk is full.
+void RulesApi::Change(raftkvpb::RuleChange change, const RequestContext& context,
+                      Done<raftkvpb::RuleChangeResponse> done) {
+  change.DiscardUnknownFields();
+  path_->Submit<etcdserverpb::CompactionResponse>(
+      store::CommandType::kRule, change, context,
+      [done = std::move(done)](Status status, etcdserverpb::CompactionResponse&& applied) {
+        raftkvpb::RuleChangeResponse response;
+        *response.mutable_header() = applied.header();
+        done(std::move(status), std::move(response));
+      });
+}
+
+// NOLINTNEXTLINE(performance-unnecessary-value-param): all methods have this form
+void RulesApi::Quotas(raftkvpb::QuotasRequest request, const RequestContext& /*context*/,
+                      Done<raftkvpb::QuotasResponse> done) {
+  const auto respond = [this, done](std::vector<raftkvpb::QuotaUse> quotas) {
+    raftkvpb::QuotasResponse response;
+    path_->FillHeader(response.mutable_header());
+    for (raftkvpb::QuotaUse& quota : quotas) *response.add_quotas() = std::move(quota);
+    done(Status::Ok(), std::move(response));
+  };
+  if (request.serializable()) return respond(quotas_->Report());
+  path_->Barrier(ReadNeeds::kEverything, [this, respond, done = std::move(done)](Status status) {
+    if (!status.ok()) return done(std::move(status), {});
+    // Most counts take a moment, so the use of a quota that was just set is worth waiting for.
+    quotas_->Report(respond, std::chrono::milliseconds(500));
+  });
+}
+
+}  // namespace raftkv::server
