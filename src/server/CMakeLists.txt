@@ -78,6 +78,8 @@ raftkv_library(raftkv_server
     activity/key_space.cc activity/lock_list.cc activity/slow_log.cc activity/traffic.cc
     grpc/deferred_sender.cc http/gateway/long_json.cc http/long_text.cc
     api/methods.cc api/monitor/activity_api.cc api/monitor/member_survey.cc
+    api/quotas/held_writes.cc api/quotas/quota_guard.cc api/quotas/quota_ledger.cc api/quotas/quota_metrics.cc
+    api/quotas/quota_state.cc api/quotas/rules_api.cc
     # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
     peer/srv_discovery.cc
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc

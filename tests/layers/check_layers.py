@@ -76,7 +76,7 @@ MEMBER = [*STORE, "raft", "wal", "datadir", "start", "replay", "backup/place", "
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/view", "server/space",
           "server/snapshot", "server/peer", "server/loop", "server/upkeep", "server/backup", "server/jobs",
           "server/metrics", "server/activity", "server/api",
-          "server/api/admission", "server/grpc", "server/http", "server/node", "server"]
+          "server/api/admission", "server/api/quotas", "server/grpc", "server/http", "server/node", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + (
     r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|regex\.h|sys/syscall\.h|unistd\.h"
     r"|google/protobuf/text_format\.h)")
@@ -119,7 +119,8 @@ LAYERS = {
     # Serves every protocol alike, so it knows none.
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "server/api/*"],
                      r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h")
-       for folder in ("server/api", "server/api/admission", "server/api/locks", "server/api/monitor", "server/api/ranges")},
+       for folder in ("server/api", "server/api/admission", "server/api/locks", "server/api/monitor", "server/api/ranges",
+                      "server/api/quotas")},
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/api/ranges", "server/http/*", "decode"],
                      ANYTHING, ANYTHING)
        for folder in ("server/http", "server/http/gateway", "server/http/wire")},

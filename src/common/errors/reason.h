@@ -48,6 +48,7 @@ enum class Reason : uint8_t {
   kApplied,          // the write was applied, but its answer can't be given
   kMessageTooLarge,  // gRPC has refused a message for its size
   kMemberStuck,      // the member has refused the call, and another one can serve it
+  kQuotaExceeded,    // a quota on a prefix has no room for the write
   kRightsLimit,      // a change of users or roles breaks a rule that etcd does not have
   kUnfinishedCopy,   // the cluster holds a copy that can't be continued
   kBadBackupFile,    // a file of a continuous backup can't be used, and the message names it

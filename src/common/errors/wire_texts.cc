@@ -47,6 +47,7 @@ constexpr WireText kWireTexts[] = {
     {Reason::kTooManyDeletes, "raftkv: this would delete more than"},
     {Reason::kApplied, "raftkv: the write was applied once"},
     {Reason::kMemberStuck, "raftkv: this member is stuck"},
+    {Reason::kQuotaExceeded, "raftkv: quota exceeded"},
     {Reason::kMessageTooLarge, "larger than max"},
     {Reason::kUnfinishedCopy, "raftkv: the cluster holds an unfinished copy"},
     {Reason::kUnfinishedCopy, "raftkv: another client has written to the unfinished copy"},

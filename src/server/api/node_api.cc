@@ -138,7 +138,8 @@ NodeApi::NodeApi(const ServerOptions& options, const MemberIdentity& identity, c
                return applied.position.index >= parts.last_rights_change && !applied.awaits_raise &&
                       cluster_.AppliedConfiguration().Contains(self);
              }}),
-      kv_(&path_, &alarms_, parts.store, parts.apply_loop, parts.lanes,
+      quotas_(&path_, parts.store, parts.lanes),
+      kv_(&path_, &alarms_, parts.store, parts.apply_loop, parts.lanes, &quotas_,
           static_cast<int>(options.max_txn_ops)),
       cluster_(options, identity, &path_, &gate_, parts.store, parts.raft_loop, &admin_,
                parts.dialer, std::move(base)),
@@ -290,6 +291,9 @@ Methods NodeApi::MakeMethods() {
       Unary("/raftkvpb.Revisions/Copy", {}, kChange, &revisions_, &RevisionApi::Copy),
       Unary("/raftkvpb.Revisions/At", {"raftkv/at"}, kRead, &revisions_, &RevisionApi::At),
       Unary("/raftkvpb.Revisions/Times", {"raftkv/times"}, kRead, &revisions_, &RevisionApi::Times),
+      Unary("/raftkvpb.Rules/Change", {"raftkv/rules/change"}, kChange, &rules_, &RulesApi::Change),
+      Unary("/raftkvpb.Rules/Quotas", {"raftkv/quotas"}, kRead | kWhileStuck, &rules_,
+            &RulesApi::Quotas),
       Unary("/raftkvpb.Recovery/Heal", {}, kChange, &cluster_, &ClusterApi::Heal),
       Unary("/raftkvpb.Recovery/BackUp", {}, kChange, &cluster_, &ClusterApi::BackUp),
   };

@@ -19,6 +19,7 @@
 #include "server/api/methods.h"
 #include "server/api/monitor/activity_api.h"
 #include "server/api/monitor_api.h"
+#include "server/api/quotas/rules_api.h"
 #include "server/api/ranges/range_stream.h"
 #include "server/api/request_path.h"
 #include "server/api/revision_api.h"
@@ -64,6 +65,7 @@ class NodeApi {
   Alarms& alarms() { return alarms_; }
   ActivityApi& activity() { return activity_; }
   ActivityRecorder& recorder() { return recorder_; }
+  QuotaGuard& quotas() { return quotas_; }
   KvApi& kv() { return kv_; }
   ClusterApi& cluster() { return cluster_; }
   MaintenanceApi& maintenance() { return maintenance_; }
@@ -91,6 +93,7 @@ class NodeApi {
   void Stop() {
     activity_.Stop();
     admin_.Stop();
+    quotas_.Stop();
   }
 
  private:
@@ -129,6 +132,8 @@ class NodeApi {
   Alarms alarms_;
   RequestPath path_;
   const Gate gate_;
+  QuotaGuard quotas_;
+  RulesApi rules_{&path_, &quotas_};
   KvApi kv_;
   RangeStreamApi range_streams_{&gate_, &methods_};
   ClusterApi cluster_;

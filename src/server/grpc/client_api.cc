@@ -16,7 +16,7 @@ ClientApi::ClientApi(const Methods& methods)
     : reflection_({"etcdserverpb.KV", "etcdserverpb.Watch", "etcdserverpb.Lease",
                    "etcdserverpb.Cluster", "etcdserverpb.Maintenance", "etcdserverpb.Auth",
                    "v3lockpb.Lock", "v3electionpb.Election", "raftkvpb.Monitor",
-                   "raftkvpb.Activity", "raftkvpb.Revisions", "raftkvpb.Recovery",
+                   "raftkvpb.Activity", "raftkvpb.Revisions", "raftkvpb.Recovery", "raftkvpb.Rules",
                    "grpc.health.v1.Health", "grpc.reflection.v1alpha.ServerReflection"}),
       methods_(methods) {
   health_.AddTo(&methods_);

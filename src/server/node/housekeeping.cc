@@ -5,6 +5,7 @@
 
 #include "backup/place/s3_location.h"
 #include "common/utf8.h"
+#include "server/api/quotas/quota_metrics.h"
 #include "server/config/shared_settings.h"
 #include "server/metrics/part_metrics.h"
 
@@ -32,6 +33,7 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
                                   : continuous->AskForCopy(request.id());
     });
   }
+  AddMetrics(metrics, &api->quotas(), member->state());
   AddMetrics(metrics, &jobs_.upkeep());
   AddMetrics(metrics, &jobs_.replica_check());
   AddMetrics(metrics, member->engine(), &jobs_.space());
@@ -51,6 +53,7 @@ MemberJobs::Setup Housekeeping::SetupForJobs(backup::Place* backup_place,
   setup.other_short_jobs = [this](Executor::Time now) {
     memory_.Step(now);
     member_->lanes().EndAbandonedScans();
+    api_->quotas().Step();
     RemoveBrokenBackups(now);
     api_->activity().Step(executor_.Now());
   };

@@ -293,6 +293,8 @@ const Expectation kExpectations[] = {
     {"raftkvpb.Activity/Space", "", kNobody, kDenied, ""},
     {"raftkvpb.Activity/Locks", "", kNobody, kDenied, ""},
     {"raftkvpb.Revisions/Times", "", kNobody, "", ""},
+    {"raftkvpb.Rules/Change", "rule { quota { prefix: 'z' max_keys: 9 } }", kNobody, kDenied, ""},
+    {"raftkvpb.Rules/Quotas", "", kNobody, "", ""},
     {"raftkvpb.Recovery/BackUp", "id: 9", kNobody, kDenied, ""},
     {"raftkvpb.Recovery/Heal", "id: 9", kNobody, kDenied, "member not found"},
 
