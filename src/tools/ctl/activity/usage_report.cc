@@ -10,6 +10,7 @@
 #include "tools/ctl/activity/report_formats.h"
 #include "tools/ctl/activity/reports.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/quotas/quota_report.h"
 #include "tools/support/columns.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
@@ -164,11 +165,15 @@ int RunUsage(const Subcommands::Context& context, const raftkvpb::SpaceRequest& 
     return AskSpace(context.client, request, /*is_patient=*/true);
   }();
   if (!space.ok()) return Fail(context.output, "usage", space.status().message());
+  auto quotas = AskQuotasOfMember(context.client);
+  if (!quotas.ok()) return Fail(context.output, "usage", quotas.status().message());
+  KeepQuotasAround(request.prefix(), &*quotas);
   const TrafficTree traffic(*recent, request);
   if (context.json) {
     nlohmann::ordered_json json = MessageJson(*space);
     json["traffic"] = traffic.Json(&TrafficTree::Node::own);
     json["traffic_totals"] = traffic.Json(&TrafficTree::Node::total);
+    json["quotas"] = QuotasJson(*quotas);
     json["missing"] = nlohmann::ordered_json::array();
     for (const auto& missing : recent->missing()) json["missing"].push_back(MessageJson(missing));
     *context.output.out << json.dump() << "\n";
@@ -177,6 +182,7 @@ int RunUsage(const Subcommands::Context& context, const raftkvpb::SpaceRequest& 
         "Space of revisions {} to {}\n{}\n\n{}", std::max<int64_t>(space->compact_revision(), 1),
         space->header().revision(), UsageTable(ToPrefixUsage(space->all())),
         traffic.Text(request.top()));
+    if (!quotas->quotas().empty()) *context.output.out << "\nQuotas\n" << QuotaTable(*quotas);
   }
   NoteCrowdedTraffic(*recent, context.output);
   NoteTrafficOfParent(*recent, request.prefix(), context.output);
