@@ -22,6 +22,7 @@ raftkv_library(raftkv_ctl
           activity/activity_cli.cc activity/bundle.cc activity/locks_report.cc activity/questions.cc
           activity/recent_reports.cc activity/report_formats.cc activity/usage_report.cc
           activity/key_hiding.cc undo/selected_keys.cc
+          quotas/quota_cli.cc quotas/quota_report.cc monitor/quota_findings.cc
   DEPENDS raftkv_tools_support raftkv_backup raftkv_places raftkv_datadir
           raftkv_etcd raftkv_store raftkv_wal raftkv_tls raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_options(raftkv_ctl PRIVATE ${RAFTKV_TOOL_CODE})

@@ -25,6 +25,7 @@
 #include "tools/ctl/migrate/migrate_cli.h"
 #include "tools/ctl/monitor/monitor_cli.h"
 #include "tools/ctl/printer.h"
+#include "tools/ctl/quotas/quota_cli.h"
 #include "tools/ctl/requests.h"
 #include "tools/ctl/subcommands.h"
 #include "tools/ctl/txn_parser.h"
@@ -191,13 +192,12 @@ void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
   for (CLI::App* command : {status, health, endpoint_status, endpoint_health}) {
     command->add_flag("--cluster", flags->cluster, "Every member, not only --endpoints");
   }
-  CLI::App* move_leader =
-      commands->Add(app, "move-leader", {.topic = HelpTopic::kMembers},
-                    "Hand leadership to another member", "raftkvctl move-leader n2",
-                    [flags](const Context& c) {
-                      return WithMember(c.client, c.output, "move-leader", flags->move_leader_to,
-                                        std::bind_front(RunMoveLeader, c.client, c.output));
-                    });
+  CLI::App* move_leader = commands->Add(
+      app, "move-leader", {.topic = HelpTopic::kMembers}, "Hand leadership to another member",
+      "raftkvctl move-leader n2", [flags](const Context& c) {
+        return WithMember(c.client, c.output, "move-leader", flags->move_leader_to,
+                          std::bind_front(RunMoveLeader, c.client, c.output));
+      });
   move_leader->add_option("member", flags->move_leader_to, kMemberArgumentHelp)->required();
   CLI::App* compact = commands->Add(app, "compact", {.topic = HelpTopic::kHistory, .order = 1},
                                     "Give up the history before a revision or a time",
@@ -275,6 +275,7 @@ int Main(int argc, char** argv) {
   const auto admin = AddAdminCommands(&app);
   const auto certs = AddCertsCommands(&app);
   const auto auth = AddAuthCommands(&app);
+  const auto quotas = AddQuotaCommands(&app);
   MonitorCli monitor(&app);
   const auto activity = AddActivityCommands(&app);
   MigrateCli migrate(&app);
@@ -312,6 +313,7 @@ int Main(int argc, char** argv) {
   if (!ran) ran = admin->Run(context);
   if (!ran) ran = coordination->Run(context);
   if (!ran) ran = auth->Run(context);
+  if (!ran) ran = quotas->Run(context);
   if (!ran) ran = activity->Run(context);
   if (!ran) ran = monitor.Run(&client, output, flags.write_out == "json");
   if (!ran) ran = migrate.Run(*options, output);

@@ -10,6 +10,7 @@
 #include "store/snapshot/snapshot_file.h"
 #include "tools/ctl/backup_download.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/quotas/quota_report.h"
 #include "tools/support/backup_file.h"
 #include "tools/support/output_file.h"
 #include "tools/support/progress.h"
@@ -68,6 +69,13 @@ StatusOr<SnapshotSummary> CheckDownload(const Output& output, const Download& do
   }
   RAFTKV_RETURN_IF_ERROR(download.info.status());
   return Summarize(*download.info);
+}
+
+void NoteQuotasLeftOut(Client* client, const Output& output) {
+  const auto quotas = AskQuotasOfMember(client);
+  if (!quotas.ok() || quotas->quotas().empty()) return;
+  *output.err << "note: etcd has no quotas on prefixes or limits on clients, and leaves them out "
+                 "when it restores this file; raftkv restores them\n";
 }
 
 Status RestoreOwnFile(const RestoreFlags& flags, const std::string& data_dir,
@@ -178,6 +186,7 @@ int RunSnapshotSave(Client* client, const Output& output, const std::string& pat
     return fault.WithMessage(about + ": " + fault.message());
   });
   if (!saved.ok()) return Fail(output, "snapshot save", saved.message());
+  if (download.is_etcd_format) NoteQuotasLeftOut(client, output);
   PassOnWarning(output, download);
   *output.out << output.printer->SnapshotSaved(*summary, path);
   return kExitOk;

@@ -10,6 +10,7 @@
 #include "tools/ctl/call.h"
 #include "tools/ctl/monitor/doctor.h"
 #include "tools/ctl/monitor/overview.h"
+#include "tools/ctl/quotas/quota_report.h"
 #include "tools/ctl/subcommands.h"
 #include "tools/support/output_file.h"
 
@@ -46,6 +47,8 @@ nlohmann::ordered_json CollectBundle(Client* client, const raftkvpb::OverviewRes
   }
   if (const auto space = AskSpace(client, {}, /*is_patient=*/false); has("space", space))
     bundle["space"] = MessageJson(*space);
+  if (const auto quotas = AskQuotasOfMember(client); has("quotas", quotas))
+    bundle["quotas"] = QuotasJson(*quotas);
   if (auto locks = AskLocks(client, ""); has("locks", locks)) {
     // Identities come from values.
     for (raftkvpb::HeldLock& lock : *locks->mutable_locks()) {
@@ -65,7 +68,7 @@ int RunDoctorWithBundle(Client* client, const Output& output, bool as_json, cons
   if (path.empty()) return UsageError(output, "--bundle needs the name of a file");
   raftkvpb::OverviewResponse overview;
   const CallResult fetched = FetchOverview(client, &overview);
-  const int code = PrintDiagnosis(fetched, overview, output, as_json);
+  const int code = PrintDiagnosis(client, fetched, overview, output, as_json);
   if (fetched.verdict != Verdict::kDone) {
     return Fail(output, "doctor",
                 "no bundle was written; 'raftkv-dump events DATA-DIR' needs no running cluster");

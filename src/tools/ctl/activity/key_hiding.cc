@@ -67,7 +67,8 @@ class KeyHider {
       const size_t through_quote = std::min(line.find('"'), line.size() - 1) + 1;
       hidden += line.substr(0, through_quote);
       line.remove_prefix(through_quote);
-      const auto openings = {"key=\"", "key_begins=\"", "range_end=\"", "key \"", "key \\\""};
+      const auto openings = {"key=\"", "key_begins=\"", "range_end=\"",
+                             "key \"", "prefix \"",     "key \\\""};
       if (std::ranges::none_of(openings, [&](const char* each) { return hidden.ends_with(each); }))
         continue;
       size_t end = 0;

@@ -17,6 +17,7 @@
 #include "tools/ctl/monitor/backup_findings.h"
 #include "tools/ctl/monitor/history_findings.h"
 #include "tools/ctl/monitor/overview.h"
+#include "tools/ctl/monitor/quota_findings.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
@@ -383,11 +384,11 @@ std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview) {
 int RunDoctor(Client* client, const Output& output, bool as_json) {
   raftkvpb::OverviewResponse overview;
   const CallResult fetched = FetchOverview(client, &overview);
-  return PrintDiagnosis(fetched, overview, output, as_json);
+  return PrintDiagnosis(client, fetched, overview, output, as_json);
 }
 
-int PrintDiagnosis(const CallResult& fetched, const raftkvpb::OverviewResponse& overview,
-                   const Output& output, bool as_json) {
+int PrintDiagnosis(Client* client, const CallResult& fetched,
+                   const raftkvpb::OverviewResponse& overview, const Output& output, bool as_json) {
   if (fetched.lacks_majority) {
     return PrintFindings({{Finding::Level::kProblem, "quorum",
                            "there is no leader: the majority is missing. Logins need one, so "
@@ -396,7 +397,10 @@ int PrintDiagnosis(const CallResult& fetched, const raftkvpb::OverviewResponse& 
                          output, as_json);
   }
   const int code = Report(fetched, "doctor", output);
-  return code == kExitOk ? PrintFindings(Diagnose(overview), output, as_json) : code;
+  if (code != kExitOk) return code;
+  std::vector<Finding> findings = Diagnose(overview);
+  for (Finding& finding : CheckQuotas(client, overview)) findings.push_back(std::move(finding));
+  return PrintFindings(findings, output, as_json);
 }
 
 int PrintFindings(const std::vector<Finding>& findings, const Output& output, bool as_json) {

@@ -29,7 +29,7 @@ int PrintFindings(const std::vector<Finding>& findings, const Output& output, bo
 // endpoint answers.
 int RunDoctor(Client* client, const Output& output, bool as_json);
 // Does the same with what FetchOverview has returned.
-int PrintDiagnosis(const CallResult& fetched, const raftkvpb::OverviewResponse& overview,
-                   const Output& output, bool as_json);
+int PrintDiagnosis(Client* client, const CallResult& fetched,
+                   const raftkvpb::OverviewResponse& overview, const Output& output, bool as_json);
 
 }  // namespace raftkv::tools::ctl
