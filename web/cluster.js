@@ -6,6 +6,7 @@ import {el, repeat, report, table, update} from "./dom.js";
 import {addButton, disarmButton, memberButtons, nameOf} from "./members.js";
 import {formatSpan} from "./moment.js";
 import {colorOf, Plots} from "./plots.js";
+import {showQuotas} from "./quotas.js";
 
 const ALARMS = {
   NOSPACE: "has run out of disk space, so puts are refused. Free some space.",
@@ -71,6 +72,7 @@ function describe({header, members = [], alarms = []}, mayManage) {
 export function showCluster(root, signal) {
   const summary = el("section.card.stack");
   root.append(summary);
+  showQuotas(root, signal);
   const plots = new Plots(root, signal);
   // Rights can't be read without a leader, and that is when this view is needed most.
   let mayManage = false;

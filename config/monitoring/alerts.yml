@@ -186,3 +186,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A copy of the cluster of {{ $labels.instance }} has written to its backup storage. Run raftkvctl doctor."
+
+      - alert: RaftkvQuotaNearlyFull
+        expr: >-
+          max by (job, quota, prefix) (raftkv_quota_used_bytes / raftkv_quota_max_bytes) >= 0.9
+          or max by (job, quota, prefix) (raftkv_quota_used_keys / raftkv_quota_max_keys) >= 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} uses {{ $value | humanizePercentage }} of quota {{ $labels.quota }} {{ $labels.prefix }}. Run raftkvctl quota list."
+
+      - alert: RaftkvQuotaRefusesWrites
+        expr: sum by (job, quota, prefix) (increase(raftkv_quota_refused_total[5m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} refuses writes for quota {{ $labels.quota }} {{ $labels.prefix }}. Delete keys there, or raise it with raftkvctl quota set."

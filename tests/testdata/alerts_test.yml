@@ -103,3 +103,24 @@ tests:
         exp_samples:
           - {labels: '{job="raftkv-late", alertname="RaftkvBackupInDoubt"}', value: 1}
           - {labels: '{job="raftkv-never", alertname="RaftkvBackupNeverReadBack"}', value: 1}
+  # Quotas: 1 has room, 2 is short of bytes, 3 is short of keys at two members and refuses writes at one.
+  - interval: 1m
+    input_series:
+      - {series: 'raftkv_quota_used_bytes{job="raftkv", instance="a", quota="1"}', values: '80x10'}
+      - {series: 'raftkv_quota_max_bytes{job="raftkv", instance="a", quota="1"}', values: '100x10'}
+      - {series: 'raftkv_quota_used_keys{job="raftkv", instance="a", quota="1"}', values: '500x10'}
+      - {series: 'raftkv_quota_refused_total{job="raftkv", instance="a", quota="1"}', values: '7x10'}
+      - {series: 'raftkv_quota_used_bytes{job="raftkv", instance="a", quota="2"}', values: '95x10'}
+      - {series: 'raftkv_quota_max_bytes{job="raftkv", instance="a", quota="2"}', values: '100x10'}
+      - {series: 'raftkv_quota_used_keys{job="raftkv", instance="a", quota="3"}', values: '10x10'}
+      - {series: 'raftkv_quota_max_keys{job="raftkv", instance="a", quota="3"}', values: '10x10'}
+      - {series: 'raftkv_quota_used_keys{job="raftkv", instance="b", quota="3"}', values: '10x10'}
+      - {series: 'raftkv_quota_max_keys{job="raftkv", instance="b", quota="3"}', values: '10x10'}
+      - {series: 'raftkv_quota_refused_total{job="raftkv", instance="b", quota="3"}', values: '0+1x10'}
+    promql_expr_test:
+      - expr: count by (alertname, quota) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="RaftkvQuotaNearlyFull", quota="2"}', value: 1}
+          - {labels: '{alertname="RaftkvQuotaNearlyFull", quota="3"}', value: 1}
+          - {labels: '{alertname="RaftkvQuotaRefusesWrites", quota="3"}', value: 1}

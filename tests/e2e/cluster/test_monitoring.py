@@ -86,6 +86,7 @@ def test_prometheus_has_data_for_every_panel_and_alert(make_cluster, tmp_path):
                      peer_trusted_ca_file=ca.cert)
     node.start().wait_ready()
     outcome(node.client.get, b"k", revision=99)
+    raftkvctl([peer], "quota", "set", "/app/", "--bytes=1MB", "--keys=9", "--command-timeout=30s")
     (tmp_path / "config").write_text(json.dumps({"scrape_configs": [{
         "job_name": "raftkv", "scrape_interval": "500ms",
         "static_configs": [{"targets": [f"127.0.0.1:{node.http_port}"]}]}]}))

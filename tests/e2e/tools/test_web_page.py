@@ -12,7 +12,7 @@ from harness.gateway import ask, get
 from harness.lease import Leases, claim
 from harness.page import Page
 from harness.slow_disk import SlowDisk
-from harness.tools import member_by_url
+from harness.tools import member_by_url, raftkvctl
 from harness.wait import wait_until
 from kubernetes_values import deployment, secret
 from selenium.webdriver.common.keys import Keys
@@ -44,6 +44,20 @@ def node(make_cluster):
 def cluster(make_cluster):
     """Three nodes that keep their leader while a browser takes the processors."""
     return make_cluster(3, heartbeat_ms=100, election_ms=1500).start()
+
+
+def test_the_page_shows_the_use_of_quotas(page, node):
+    page.open(node)
+    page.shows("Healthy")
+    assert "Quotas" not in page.text()
+    raftkvctl([node], "quota", "set", "<b>/", "--keys=2")
+    raftkvctl([node], "quota", "set", "", "--bytes=1MB", "--warn-only")
+    page.shows("0 of 2", ".quotas")
+    node.client.txn(success=[op_put(b"<b>/1", b""), op_put(b"<b>/2", b"")])
+    page.shows("2 of 2", ".quotas")
+    assert re.search(r"all keys\s+ok \(only warns\).*<b>/\s+full", page.text(".quotas"), re.S)
+    page.emulate(width=360)
+    assert page.cut_off() == []
 
 
 def test_the_page_tells_who_does_what(page, make_cluster):
