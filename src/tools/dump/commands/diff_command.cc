@@ -309,7 +309,7 @@ class Differ {
   }
 
   Status CountNewest(const OnDifference& on_difference) {
-    NewestCounts& counts = newest_.emplace();
+    NewestCounts& counts = newest_.emplace(NewestCounts());
     const auto count = [&](const StateDifference& difference) {
       ++(!difference.in_b ? counts.only_a : !difference.in_a ? counts.only_b : counts.changed);
       on_difference(difference);
