@@ -1,10 +1,12 @@
 """Runs kube-apiserver and some of Kubernetes' controllers on loopback, and asks them with kubectl."""
 
 import base64
+import http.client
 import json
 import os
 import secrets
 import shutil
+import ssl
 import subprocess
 
 from harness.cluster import REPO, spawn
@@ -28,6 +30,7 @@ class Kubernetes:
         self._dir = cluster.dir / "kubernetes"
         self._config = self._dir / "kubeconfig"
         self._port = free_port()
+        self._token = secrets.token_hex(16)
         self._processes = []
 
     def start(self):
@@ -74,6 +77,12 @@ class Kubernetes:
     def get(self, *args):
         return json.loads(self.kubectl("get", *args, "-o", "json"))
 
+    def connect(self):
+        """Returns a connection and the headers for its requests, for tests that kubectl is too slow for."""
+        context = ssl.create_default_context(cafile=self._dir / "apiserver.crt")
+        return (http.client.HTTPSConnection("127.0.0.1", self._port, timeout=60, context=context),
+                {"Authorization": f"Bearer {self._token}", "Content-Type": "application/json"})
+
     def create_namespace(self, name):
         self.kubectl("create", "namespace", name)
         wait_until(lambda: self.get("serviceaccounts", "-n", name)["items"], "pods can be created", 60, 0.5)
@@ -81,14 +90,13 @@ class Kubernetes:
 
     def _write_files(self):
         self._dir.mkdir(mode=0o700)
-        token = secrets.token_hex(16)
         subprocess.run(["openssl", "genrsa", "-out", "accounts.key"], cwd=self._dir, check=True, capture_output=True)
-        (self._dir / "tokens").write_text(f"{token},admin,admin,system:masters\n")
+        (self._dir / "tokens").write_text(f"{self._token},admin,admin,system:masters\n")
         server = {"server": f"https://127.0.0.1:{self._port}", "certificate-authority": f"{self._dir}/apiserver.crt"}
         self._config.write_text(json.dumps({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "clusters": [{"name": "test", "cluster": server}],
-            "users": [{"name": "test", "user": {"token": token}}],
+            "users": [{"name": "test", "user": {"token": self._token}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}))
         keys = [{"name": "key1", "secret": base64.b64encode(secrets.token_bytes(32)).decode()}]
         (self._dir / "encryption").write_text(json.dumps({

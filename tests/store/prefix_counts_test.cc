@@ -30,7 +30,8 @@ class CountingRun {
     member.set_id(1);
     member.set_feature_level(kFeatureLevel);
     node_.AppendConfig({.voters = {NodeId(1)}});
-    node_.Apply(CommandType::kMemberAttributes, member);
+    node_.Append(CommandType::kMemberAttributes, member);
+    node_.ApplyPending();
   }
 
   // Applies a batch of writes. A count may begin before it, and end after it.

@@ -1,0 +1,238 @@
+"""Quotas on prefixes: what a full one refuses, what goes on, and where the operator sees it."""
+
+import concurrent.futures
+import itertools
+import json
+import re
+
+import grpc
+import pytest
+from harness import auth, gateway, http
+from harness.client import RpcFailed, error_of, op_delete, op_put, op_txn, rpc
+from harness.cluster import STEADY
+from harness.dump import raftkv_dump
+from harness.lease import Leases
+from harness.tools import asked, raftkvctl, restore, run_raftkvctl, wait_for_event
+from harness.wait import wait_until
+
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
+
+AS_ROOT = f"--user=root:{auth.ROOT_PASSWORD}"
+AS_U = f"--user=u:{auth.PASSWORD}"
+
+
+def set_quota(node, prefix, *flags):
+    """Also waits for the counts, because on a busy machine writes may not wait long enough for them."""
+    raftkvctl([node], "quota", "set", prefix, *flags)
+    for each in node.cluster.nodes:
+        quotas(each, *(flag for flag in flags if flag == AS_ROOT))
+
+
+def quotas(node, *flags):
+    """Returns the quotas by their prefixes, once the node has counted them."""
+    def counted():
+        listed = asked(node, "quota", "list", *flags)["quotas"]
+        return all(each["state"] != "COUNTING" for each in listed) and [listed]
+
+    return {each["quota"]["prefix_text"]: each for each in wait_until(counted, "the keys are counted")[0]}
+
+
+def refusal(function, *args, **kwargs):
+    code, text = error_of(function, *args, **kwargs)
+    assert code == grpc.StatusCode.RESOURCE_EXHAUSTED and text.startswith("raftkv: quota exceeded"), text
+    return text
+
+
+def is_absent(key):
+    return rpc.Compare(key=key, target=rpc.Compare.CREATE, create_revision=0)
+
+
+def warnings(node):
+    return [each["fact"] for each in json.loads(run_raftkvctl([node], "doctor", "-w", "json").stdout)
+            if each["check"] == "quotas" and each["level"] == "warning"]
+
+
+@pytest.mark.journey
+def test_a_full_prefix_refuses_growth_and_nothing_else(cluster):
+    leader, follower = cluster.leader(), cluster.follower()
+    leader.client.put(b"/full/0", b"before the quota")
+    set_quota(follower, "/full/", "--keys=3")
+    for key in (b"/full/1", b"/full/2"):
+        follower.client.put(key, b"v")
+    for node in cluster.nodes:
+        assert 'prefix "/full/" is full' in refusal(node.client.put, b"/full/3", b"v")
+    assert "raftkvctl quota set" in raftkvctl([follower], "put", "/full/3", "v", code=1)
+    follower.client.put(b"/full/1", b"an update")
+    follower.client.put(b"/fullness", b"another prefix")
+    assert raftkvctl([leader], "alarm", "list") == ""
+
+    assert re.search(r" 3 +3 .* full .* /full/\n", raftkvctl([leader], "quota", "list"))
+    assert re.search(r"Quotas\n.*\n.* full .* /full/\n", raftkvctl([leader], "usage", "/full/"))
+    assert asked(leader, "usage", "/fullness")["quotas"] == []
+    assert "the quota on /full/ is full: 3 of 3 keys" in warnings(leader)
+    metrics = follower.http_get("/metrics")[1].decode()
+    for name, value in {"used_keys": 3, "used_bytes": 47, "max_keys": 3, "full": 1, "refused_total": 2}.items():
+        assert re.search(rf'^raftkv_quota_{name}{{prefix="/full/",quota="\d+"}} {value}$', metrics, re.M), name
+    wait_for_event(leader, 'the quota on prefix "/full/" was set to 3 keys')
+    wait_for_event(leader, 'the quota on prefix "/full/" is full')
+
+    leader.client.delete(b"/full/0")
+    wait_for_event(leader, 'the quota on prefix "/full/" has room again')
+    follower.client.put(b"/full/3", b"v")
+    refusal(follower.client.put, b"/full/4", b"v")
+    raftkvctl([leader], "quota", "remove", "/full/")
+    follower.client.put(b"/full/4", b"v")
+    assert "no quota on this prefix" in raftkvctl([leader], "quota", "remove", "/full/", code=1)
+
+
+def test_every_way_to_write_is_held(cluster):
+    node = cluster.follower()
+    client = node.client
+    lease = Leases(client).grant(600).ID
+    campaign = {"name": gateway.b64(b"/ways/e"), "lease": lease, "value": gateway.b64(b"v")}
+    leader = gateway.get(node, "/v3/election/campaign", campaign)["leader"]
+    set_quota(node, "/ways/", "--keys=1", "--bytes=1000")
+    refusal(client.txn, [], [op_txn([], [op_txn([is_absent(b"/ways/k")], [op_put(b"/ways/k", b"")])])])
+    for path, body in {"kv/put": {"key": gateway.b64(b"/ways/k")},
+                       "lock/lock": {"name": gateway.b64(b"/ways/l"), "lease": lease},
+                       "election/campaign": {**campaign, "name": gateway.b64(b"/ways/f")},
+                       "election/proclaim": {"leader": leader, "value": gateway.b64(bytes(2000))}}.items():
+        reply = gateway.ask(node, "/v3/" + path, body)
+        assert reply.status == 429 and "quota exceeded" in reply.json()["message"], path
+    reply = http.call(node, "POST", "/v1/kv/%2Fways%2Fk", b"v")
+    assert reply.status == 429 and b"quota exceeded" in reply.body
+    assert client.prefix(b"/ways/").count == 1
+    Leases(client).revoke(lease)
+    assert (quotas(node)["/ways/"]["keys"], quotas(node)["/ways/"]["bytes"]) == (0, 0)
+
+
+def test_only_what_a_write_really_adds_counts(cluster):
+    node = cluster.follower()
+    client = node.client
+    client.put(b"/real/a", bytes(9993))
+    set_quota(node, "/real/", "--bytes=10kB")
+    assert not client.txn([is_absent(b"/real/a")], [op_put(b"/real/b", b"v")]).succeeded
+    client.txn([], [op_delete(b"/real/a", b"/real/b"), op_put(b"/real/b", bytes(9993))])
+    client.put(b"/real/b", b"", ignore_value=True)
+    refusal(client.put, b"/real/c", b"")
+    client.put(b"/real/b", bytes(9993 + 500))  # as when Kubernetes marks an object as deleted
+    refusal(client.put, b"/real/b", bytes(9993 + 501))
+    client.put(b"/real/b", bytes(100))
+    assert "no room for this write" in refusal(client.put, b"/real/c", bytes(10_000))
+    client.put(b"/real/c", b"")
+
+
+def test_a_repeated_write_gets_its_first_response(cluster):
+    set_quota(cluster.leader(), "/once/", "--keys=1")
+    first = cluster.leader().client.put(b"/once/a", b"v", session=("once", 1))
+    cluster.leader().client.txn([], [op_delete(b"/once/a"), op_put(b"/once/b", b"v")])
+    client = cluster.follower().client
+    assert client.put(b"/once/a", b"v", session=("once", 1)).header.revision == first.header.revision
+    refusal(client.put, b"/once/a", b"v", session=("once", 2))
+
+
+def test_a_member_that_is_behind_refuses_nothing_that_fits(cluster):
+    leader, follower = cluster.leader(), cluster.follower()
+    set_quota(leader, "/behind/", "--keys=1")
+    for number in range(20):
+        follower.client.put(b"/behind/%d" % number, b"v")
+        leader.client.delete(b"/behind/%d" % number)
+
+
+@pytest.mark.parametrize("members", [1, 3])
+def test_a_flood_overshoots_by_at_most_the_other_members_writes_in_progress(cluster, members):
+    writers_per_member, most = 16, 300
+    prefix, numbers = f"/flood{members}/", itertools.count()
+    set_quota(cluster.leader(), prefix, f"--keys={most}")
+
+    def write_until_refused(client):
+        with pytest.raises(RpcFailed, match="quota exceeded"):
+            for _ in range(2 * most):
+                client.put(f"{prefix}{next(numbers)}".encode(), bytes(100), timeout_s=30)
+
+    clients = [node.client for node in cluster.nodes[:members]] * writers_per_member
+    with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
+        list(pool.map(write_until_refused, clients))
+    keys = cluster.leader().client.prefix(prefix.encode(), count_only=True).count
+    print(f"{len(clients)} writers on {members} members overshot by {keys - most} keys")
+    assert most <= keys <= most + (members - 1) * writers_per_member
+    assert [quotas(node)[prefix]["keys"] for node in cluster.nodes] == [keys] * 3
+
+
+def test_nested_binary_and_warning_quotas(make_cluster):
+    [node] = make_cluster(1).start().nodes
+    set_quota(node, "", "--keys=4")
+    set_quota(node, "a", "--keys=1", "--warn-only")
+    raftkvctl([node], "--hex-input", "quota", "set", "61ff", "--keys=1")
+    quotas(node)
+    for key in (b"a1", b"a2", b"a\xff\x00"):
+        node.client.put(key, b"v")
+    assert r'prefix "a\xff"' in refusal(node.client.put, b"a\xff\xff", b"v")
+    node.client.put(b"b", b"v")
+    assert 'prefix "" is full' in refusal(node.client.put, b"a3", b"v")
+    assert (quotas(node)["a"]["state"], quotas(node)["a"]["refused"]) == ("FULL", 0)
+    assert "full already" in run_raftkvctl([node], "quota", "set", "b", "--bytes=1").stderr.decode()
+
+    set_quota(node, "c", "--bytes=1.5 GiB", "--keys=1e6")
+    assert [quotas(node)["c"]["quota"][field] for field in ("max_bytes", "max_keys")] == [3 << 29, 10 ** 6]
+    for flags in ([], ["--keys=-1"], ["--keys=1.5"], ["--keys=5MB"], ["--bytes=much"]):
+        assert "--" in raftkvctl([node], "quota", "set", "d", *flags, code=2)
+    assert "at most 1024 bytes" in raftkvctl([node], "quota", "set", "d" * 1025, "--keys=1", code=1)
+
+
+@pytest.mark.parametrize("file_format", ["raftkv", "etcd"])
+def test_quotas_survive_a_crash_a_restore_and_salvage(make_cluster, tmp_path, file_format):
+    [node] = make_cluster(1, **STEADY).start().nodes
+    set_quota(node, "/kept/", "--keys=1")
+    node.client.put(b"/kept/a", bytes(5000))
+    node.kill()
+    assert 'set the quota on "/kept/", max_keys 1' in raftkv_dump("log", node.data_dir)
+    node.start().wait_ready()
+    assert quotas(node)["/kept/"]["state"] == "FULL"
+    refusal(node.client.put, b"/kept/b", b"")
+    saved = run_raftkvctl([node], "snapshot", "save", tmp_path / "backup", f"--format={file_format}")
+    assert saved.returncode == 0 and (b"etcd has no quotas" in saved.stderr) == (file_format == "etcd")
+    node.stop()
+    raftkv_dump("verify", node.data_dir)
+
+    [restored], [salvaged] = make_cluster(1).nodes, make_cluster(1).nodes
+    restore(restored, tmp_path / "backup")
+    raftkv_dump("salvage", node.data_dir, "--out", salvaged.data_dir, "--name", salvaged.name,
+                "--initial-advertise-peer-urls", salvaged.peer_url)
+    for new in (restored, salvaged):
+        new.start().wait_ready()
+        assert quotas(new)["/kept/"]["bytes"] == 5007
+        refusal(new.client.put, b"/kept/b", b"")
+
+
+def test_only_root_sets_quotas_and_users_see_only_their_own(make_cluster, tmp_path):
+    [node] = make_cluster(1, bcrypt_cost=4, audit_log=tmp_path / "audit", audit_level="write").start().nodes
+    _, user = auth.enable(node.client)
+    for prefix in ("a1", "Secret9"):
+        set_quota(node, prefix, "--keys=0", AS_ROOT)
+    for words in (["set", "a1", "--keys=9"], ["remove", "a1"]):
+        assert "permission denied" in raftkvctl([node], "quota", *words, AS_U, code=1)
+    refusal(user.put, b"a1", b"")
+    assert error_of(user.put, b"Secret9", b"")[0] == grpc.StatusCode.PERMISSION_DENIED
+    assert list(quotas(node, AS_U)) == ["a1"] and list(quotas(node, AS_ROOT)) == ["Secret9", "a1"]
+    raftkvctl([node], "quota", "list", code=1)
+    metrics = node.http_get("/metrics")[1].decode()
+    assert 'raftkv_quota_full{quota="2"} 1' in metrics and "Secret9" not in metrics
+    wait_until(lambda: "set quota Secret9" in (tmp_path / "audit").read_text(), "the change is in the audit log")
+    wait_for_event(node, "Secret9", AS_ROOT)
+    run_raftkvctl([node], "doctor", "--bundle", tmp_path / "bundle", AS_ROOT)
+    bundle = (tmp_path / "bundle").read_text()
+    assert len(json.loads(bundle)["quotas"]) == 2 and "Secret9" not in bundle
+
+
+def test_doctor_says_when_a_quota_will_be_full(cluster):
+    node, numbers = cluster.leader(), itertools.count()
+    set_quota(node, "/soon/", "--keys=10000")
+
+    def grow_and_ask():
+        node.client.put(b"/soon/%d" % next(numbers), b"")
+        return [fact for fact in warnings(node) if fact.startswith("the quota on /soon/ will be full in about")]
+
+    wait_until(grow_and_ask, "doctor looks ahead", 60, 1)
+    use = quotas(node)["/soon/"]
+    assert use["full_in_seconds"] == pytest.approx((10000 - use["keys"]) / use["keys_per_second"], abs=1)
