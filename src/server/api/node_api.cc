@@ -139,6 +139,7 @@ NodeApi::NodeApi(const ServerOptions& options, const MemberIdentity& identity, c
                       cluster_.AppliedConfiguration().Contains(self);
              }}),
       quotas_(&path_, parts.store, parts.lanes),
+      rules_(&path_, parts.store, &quotas_),
       kv_(&path_, &alarms_, parts.store, parts.apply_loop, parts.lanes, &quotas_,
           static_cast<int>(options.max_txn_ops)),
       cluster_(options, identity, &path_, &gate_, parts.store, parts.raft_loop, &admin_,

@@ -133,7 +133,7 @@ class NodeApi {
   RequestPath path_;
   const Gate gate_;
   QuotaGuard quotas_;
-  RulesApi rules_{&path_, &quotas_};
+  RulesApi rules_;
   KvApi kv_;
   RangeStreamApi range_streams_{&gate_, &methods_};
   ClusterApi cluster_;

@@ -12,7 +12,8 @@ namespace raftkv::server {
 class RulesApi {
  public:
   // Keeps the pointers, which must outlive this object.
-  RulesApi(RequestPath* path, QuotaGuard* quotas) : path_(path), quotas_(quotas) {}
+  RulesApi(RequestPath* path, const store::KvStore* store, QuotaGuard* quotas)
+      : path_(path), store_(store), quotas_(quotas) {}
 
   void Change(raftkvpb::RuleChange change, const RequestContext& context,
               Done<raftkvpb::RuleChangeResponse> done);
@@ -21,6 +22,7 @@ class RulesApi {
 
  private:
   RequestPath* const path_;
+  const store::KvStore* const store_;
   QuotaGuard* const quotas_;
 };
 
