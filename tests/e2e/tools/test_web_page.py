@@ -56,8 +56,9 @@ def test_the_page_shows_the_use_of_quotas(page, node):
     node.client.txn(success=[op_put(b"<b>/1", b""), op_put(b"<b>/2", b"")])
     page.shows("2 of 2", ".quotas")
     assert re.search(r"all keys\s+ok \(only warns\).*<b>/\s+full", page.text(".quotas"), re.S)
-    page.emulate(width=360)
-    assert page.cut_off() == []
+    for width in (360, 780, 1280):
+        page.emulate(width=width)
+        assert page.cut_off() == []
 
 
 def test_the_page_tells_who_does_what(page, make_cluster):

@@ -76,17 +76,15 @@ Status QuotaState::Refuse(store::KeysAndBytes growth) {
   const int64_t use = is_for_keys ? count_.use.keys : count_.use.bytes;
   // One large write must not close a prefix that has room for many small ones.
   if (use > limit.reopens_at()) limit.is_full = true;
-  std::string fact = "has no room for this write";
-  if (limit.is_full) {
-    fact = limit.reopens_at() < 0 ? "is full"
-                                  : fmt::format("is full, and reopens at {}", limit.reopens_at());
-  }
-  return {
-      Code::kResourceExhausted,
-      fmt::format("{}: {} of {} {} {}; delete keys there, or raise it with 'raftkvctl quota set'",
-                  TextOfReason(Reason::kQuotaExceeded), QuotaName(rule_), limit.most.value_or(0),
-                  is_for_keys ? "keys" : "bytes", fact),
-      Reason::kQuotaExceeded};
+  std::string figures =
+      fmt::format("its limit on {} is {}", is_for_keys ? "keys" : "bytes", limit.most.value_or(0));
+  if (limit.is_full && limit.reopens_at() >= 0)
+    figures += fmt::format(", and it reopens at {}", limit.reopens_at());
+  return {Code::kResourceExhausted,
+          fmt::format("{}: {} {} ({}); delete keys there, or raise it with 'raftkvctl quota set'",
+                      TextOfReason(Reason::kQuotaExceeded), QuotaName(rule_),
+                      limit.is_full ? "is full" : "has no room for this write", figures),
+          Reason::kQuotaExceeded};
 }
 
 std::optional<std::string> QuotaState::TakeNews() {
