@@ -42,7 +42,7 @@ function row({quota, state = "COUNTING", keys, bytes, refused = 0, full_in_secon
 export function showQuotas(root, signal) {
   const card = el("section.card.stack.quotas", {hidden: true});
   root.append(card);
-  repeat(2000, signal, async (/** @type {AbortSignal} */ round) => {
+  repeat(2000, signal, async (/** @type {any} */ round) => {
     // Old figures must not pass for present ones. The cluster's own card says why the node does not answer.
     const {quotas = []} = await call("raftkv/quotas", {serializable: true}, round).catch(() => ({}));
     if (round.aborted) return;
