@@ -4,6 +4,7 @@
 #include <openssl/ssl.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -187,6 +188,11 @@ class TlsStream final : public ByteStream {
 std::string ByteStream::PeerName() const {
   const X509* certificate = PeerCertificate();
   return certificate == nullptr ? "" : tls::CommonName(certificate);
+}
+
+void CloseAccepted(int socket, Slot* slot) {
+  if (slot != nullptr) slot->Leave();
+  close(socket);
 }
 
 Accepted Accepted::Plain(int socket) { return {socket, std::make_unique<PlainStream>(socket)}; }

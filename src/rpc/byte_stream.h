@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "common/machine/memory_hold.h"
 #include "rpc/byte_queue.h"
+#include "rpc/slot.h"
 #include "tls/certificate_files.h"
 #include "tls/credentials.h"
 
@@ -61,11 +61,10 @@ struct Accepted {
   // Makes one without TLS.
   static Accepted Plain(int socket);
 
-  int socket;  // whoever gets this object has to close it
+  int socket;  // whoever gets this object has to close it, with CloseAccepted
   std::unique_ptr<ByteStream> bytes;
   bool is_tls = false;
-  bool is_crowded = false;  // its port lacks descriptors or memory, so an idle connection should go
-  std::shared_ptr<MemoryHold> memory = nullptr;  // keep it until the socket is closed; may be null
+  std::shared_ptr<Slot> slot = nullptr;  // may be null
 };
 
 // Creates streams for new connections, with the certificates that are in force. Not thread-safe.

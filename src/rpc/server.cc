@@ -2,10 +2,10 @@
 
 #include <openssl/x509.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -28,7 +28,7 @@ class Server::Client final : public EventLoop::Socket {
       : server_(server),
         socket_(accepted.socket),
         is_tls_(accepted.is_tls),
-        memory_(std::move(accepted.memory)),
+        slot_(std::move(accepted.slot)),
         connection_(std::move(accepted.bytes),
                     {.side = Connection::Side::kServer,
                      .message_bytes_max = server->options_.message_bytes_max,
@@ -53,15 +53,18 @@ class Server::Client final : public EventLoop::Socket {
     std::array<char, 4096> unread;
     for (int i = 0; i < 64 && recv(socket_, unread.data(), unread.size(), MSG_DONTWAIT) > 0; ++i) {
     }
-    close(socket_);
+    CloseAccepted(socket_, slot_.get());
   }
 
   bool Watch() { return server_->loop_->Watch(socket_, events_, this); }
   size_t buffered_bytes() const { return buffered_bytes_; }
   std::string address() const { return AddressOf(socket_); }
   void RefuseCalls() { connection_.RefuseCalls(); }
-  // Orders connections by when they give way: first those without calls, then the oldest.
-  auto rank() const { return std::pair(connection_.streams() > 0, since_); }
+  bool has_calls() const { return connection_.streams() > 0; }
+  uint64_t weight() const { return WeightOf(slot_.get()); }
+  // Orders connections by when they give way: first those without calls, then those of the largest
+  // client, then the oldest.
+  auto rank() const { return std::tuple(has_calls(), UINT64_MAX - weight(), since_); }
 
   void OnReady(uint32_t) override {
     if (!connection_.Receive()) {
@@ -87,6 +90,7 @@ class Server::Client final : public EventLoop::Socket {
     const uint32_t events = connection_.events();
     if (events != std::exchange(events_, events))
       server_->loop_->ChangeEvents(socket_, events, this);
+    if (slot_ != nullptr) slot_->use.Set(has_calls() ? ConnectionUse::kBusy : without_calls_);
     CountBuffered();
     server_->RemoveLargestIfFull();  // last, because it may delete this client
   }
@@ -115,7 +119,10 @@ class Server::Client final : public EventLoop::Socket {
 
   // While the server stops, this refuses calls that come before the client has read so. It may repeat
   // them elsewhere.
-  Stream* Accept() { return server_->refuses_ ? nullptr : server_->accept_(ReadCaller()); }
+  Stream* Accept() {
+    if (slot_ != nullptr) slot_->use.NoteCall();
+    return server_->refuses_ ? nullptr : server_->accept_(ReadCaller());
+  }
 
   const std::shared_ptr<const Caller>& ReadCaller() {
     if (caller_ == nullptr) {
@@ -124,6 +131,7 @@ class Server::Client final : public EventLoop::Socket {
       caller->connection = ++last_connection;
       caller->address = AddressOf(socket_);
       caller->is_tls = is_tls_;
+      caller->slot = slot_;
       if (X509* certificate = connection_.bytes().PeerCertificate()) {
         caller->certificate_name = tls::CommonName(certificate);
         X509_up_ref(certificate);
@@ -138,7 +146,9 @@ class Server::Client final : public EventLoop::Socket {
   Server* const server_;
   const int socket_;
   const bool is_tls_;
-  const std::shared_ptr<MemoryHold> memory_;
+  const std::shared_ptr<Slot> slot_;
+  const ConnectionUse::State without_calls_ =
+      server_->options_.connections_max == 0 ? ConnectionUse::kIdle : ConnectionUse::kExpendable;
   const EventLoop::Clock::time_point since_ = EventLoop::Clock::now();
   EventLoop::Timer begin_timer_;
   uint32_t events_ = EPOLLIN;
@@ -165,18 +175,17 @@ void Server::Take(Accepted accepted) {
 }
 
 bool Server::MakeRoomFor(const Accepted& accepted) {
-  constexpr size_t kConnectionsMin = 8;  // so that new ones don't replace each other
-  if (options_.connections_max == 0) return true;
-  const size_t max = accepted.is_crowded ? kConnectionsMin : options_.connections_max;
-  if (clients_.size() < max) return true;
+  if (options_.connections_max == 0 || clients_.size() < options_.connections_max) return true;
+  if (accepted.slot != nullptr) accepted.slot->ReportFullServer();
   Client* const first = std::ranges::min(clients_, {}, &Client::rank);
-  if (!first->rank().first) Remove(first);
-  return clients_.size() < options_.connections_max;
+  if (first->has_calls() || first->weight() < WeightOf(accepted.slot.get())) return false;
+  Remove(first);
+  return true;
 }
 
 void Server::Add(Accepted accepted) {
   if (refuses_ || !MakeRoomFor(accepted)) {
-    close(accepted.socket);
+    CloseAccepted(accepted.socket, accepted.slot.get());
     CountDown();
     return;
   }

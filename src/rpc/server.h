@@ -28,6 +28,7 @@ struct Caller {
   std::string certificate_name;  // the common name in its certificate, or ""
   tls::X509Ptr certificate;      // null: it has shown none
   bool is_tls = false;
+  std::shared_ptr<Slot> slot;  // may be null
   // What the service keeps about this client. Only the loop's thread may use it.
   mutable std::shared_ptr<void> service_state;
 };
@@ -50,7 +51,7 @@ class Server {
     size_t buffered_bytes_max = size_t{2} << 30;
     // If true, connections that have made a call go first when the loop is overloaded.
     bool is_urgent = false;
-    // If not 0, a new connection replaces an idle one beyond this many, and at a crowded port.
+    // If not 0, idle connections are expendable, and a new one replaces one beyond this many.
     size_t connections_max = 0;
     int32_t stream_window = kStreamWindow;  // see Connection::Options
     ServerGroup* group = nullptr;           // must outlive the server; null: it is alone

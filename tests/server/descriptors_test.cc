@@ -30,11 +30,14 @@ TEST(DescriptorsTest, BackupsAndSnapshotsHaveRoomForTheirTables) {
 
 TEST(DescriptorsTest, ConnectionsPastTheirShareAreRefusedAndCounted) {
   ConnectionLimit limit("client", 100);
-  EXPECT_TRUE(limit.Admit(99));
+  const auto admits = [&limit](int descriptor) {
+    return limit.room().Admit(&limit, descriptor, /*bytes=*/0) != nullptr;
+  };
+  EXPECT_TRUE(admits(99));
   EXPECT_EQ(limit.refused(), 0u);
-  EXPECT_FALSE(limit.Admit(100));
-  EXPECT_FALSE(limit.Admit(1000));
-  EXPECT_TRUE(limit.Admit(7));
+  EXPECT_FALSE(admits(100));
+  EXPECT_FALSE(admits(1000));
+  EXPECT_TRUE(admits(7));
   EXPECT_EQ(limit.refused(), 2u);
 }
 

@@ -105,6 +105,7 @@ inline const std::shared_ptr<ClientCounts>& ActivityRecorder::CurrentCounts(cons
 
 void ActivityRecorder::ChangeCounts(const Sender& sender) {
   ClientConnection& connection = *sender.connection;
+  if (connection.slot_ != nullptr) connection.slot_->NameCaller(sender.user);
   const raftkvpb::ClientName name = NameOfSender(sender);
   const std::lock_guard lock(clients_mutex_);
   if (connection.counts_ != nullptr) --connection.counts_->connections;
@@ -190,6 +191,14 @@ void ActivityRecorder::ReportTraffic(int64_t since_ms, raftkvpb::RecentResponse*
   }
 }
 
+void ActivityRecorder::ReportClients(raftkvpb::RecentResponse* response) {
+  ClientTable::Unused unused;
+  for (const auto& [client, connections] : room_->CountUnused())
+    unused[{client.first, EscapeControls(client.second)}] += connections;
+  const std::lock_guard lock(clients_mutex_);
+  for (auto& load : clients_.List(Clock::now(), unused)) *response->add_clients() = std::move(load);
+}
+
 void ActivityRecorder::Report(const raftkvpb::RecentRequest& request,
                               raftkvpb::RecentResponse* response) {
   using Request = raftkvpb::RecentRequest;
@@ -201,8 +210,7 @@ void ActivityRecorder::Report(const raftkvpb::RecentRequest& request,
       if (slow.time_ms() >= request.since_ms()) *response->add_slow() = slow;
     }
   } else if (request.subject() == Request::CLIENTS) {
-    const std::lock_guard lock(clients_mutex_);
-    for (auto& load : clients_.List(Clock::now())) *response->add_clients() = std::move(load);
+    ReportClients(response);
   } else if (request.subject() == Request::LEASE_USERS) {
     const std::lock_guard lock(leases_mutex_);
     for (const int64_t lease : request.leases()) {

@@ -20,6 +20,7 @@
 #include "server/activity/slow_log.h"
 #include "server/activity/traffic.h"
 #include "server/config/options.h"
+#include "server/net/connection_room.h"
 
 namespace raftkv::server {
 
@@ -35,6 +36,9 @@ class ActivityRecorder {
   };
 
   explicit ActivityRecorder(const SlowLimits& limits) : limits_(limits) {}
+
+  // Returns the table of open connections, which all ports for clients share.
+  const std::shared_ptr<ConnectionRoom>& room() const { return room_; }
 
   // `response` is null if the call has failed.
   void Record(CallTrace* trace, const Sender& sender, const Status& status,
@@ -78,10 +82,13 @@ class ActivityRecorder {
                        TrafficTable* table);
   void RecordSlow(CallTrace* trace, const Sender& sender, const Status& status, size_t answer_bytes,
                   Clock::time_point now);
+  void ReportClients(raftkvpb::RecentResponse* response);
   void GatherTraffic();
   void ReportTraffic(int64_t since_ms, raftkvpb::RecentResponse* response);
 
   const SlowLimits limits_;
+  const std::shared_ptr<ConnectionRoom> room_ =
+      std::make_shared<ConnectionRoom>(/*is_for_clients=*/true);
   std::array<Shard, 16> shards_;
 
   std::mutex history_mutex_;  // before that of a shard

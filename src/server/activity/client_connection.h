@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/shares/holder.h"
+#include "rpc/slot.h"
 
 namespace raftkv::server {
 
@@ -34,6 +35,10 @@ class ClientConnection {
     if (counts_ != nullptr) --counts_->connections;
   }
 
+  // Call it before the connection is given to a method. The slot may be null.
+  void SetSlot(std::shared_ptr<rpc::Slot> slot) { slot_ = std::move(slot); }
+  const rpc::Slot* slot() const { return slot_.get(); }
+
   // Only the first call has an effect. Call it before the connection is given to a method.
   void NameProgram(std::string_view user_agent) {
     std::call_once(is_named_, [&] { program_ = user_agent.substr(0, kNameBytesMax); });
@@ -55,6 +60,7 @@ class ClientConnection {
   const std::string certificate_;
   const uint64_t key_without_user_;
   std::atomic<uint64_t> last_key_{key_without_user_};
+  std::shared_ptr<rpc::Slot> slot_;
   std::once_flag is_named_;
   std::string program_;
   // Those of its last call. The recorder's shard for this connection guards them.

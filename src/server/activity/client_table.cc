@@ -1,6 +1,7 @@
 #include "server/activity/client_table.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 namespace raftkv::server {
@@ -33,17 +34,34 @@ void ClientTable::ForgetThoseGoneLongest() {
   for (const Rows::iterator row : gone) rows_.erase(row);
 }
 
-std::vector<raftkvpb::ClientLoad> ClientTable::List(Time now) const {
+std::map<ClientTable::Rows::key_type, uint64_t> ClientTable::RowsOf(const Unused& unused) {
+  // The largest come first, so that a leak is never hidden among the others.
+  std::multimap<uint64_t, Rows::key_type, std::greater<>> by_size;
+  for (const auto& [client, connections] : unused)
+    by_size.emplace(connections, Rows::key_type{client.first, "", client.second, ""});
+  std::map<Rows::key_type, uint64_t> rows;
+  for (const auto& [connections, key] : by_size)
+    rows[rows.size() < kClientsMax ? key : Rows::key_type{kOthers}] += connections;
+  return rows;
+}
+
+std::vector<raftkvpb::ClientLoad> ClientTable::List(Time now, const Unused& unused) const {
   const double seconds = std::max(1.0, std::chrono::duration<double>(now - mark_before_).count());
   std::vector<raftkvpb::ClientLoad> list;
+  const auto add = [&list](const Rows::key_type& names, uint64_t connections) {
+    raftkvpb::ClientLoad& added = list.emplace_back();
+    const auto& [host, user, certificate, program] = names;
+    added.mutable_client()->set_address(host);
+    added.mutable_client()->set_user(user);
+    added.mutable_client()->set_certificate(certificate);
+    added.mutable_client()->set_program(program);
+    added.set_connections(connections);
+  };
+  std::map<Rows::key_type, uint64_t> unlisted = RowsOf(unused);
   for (const auto& [key, row] : rows_) {
-    raftkvpb::ClientLoad& load = list.emplace_back();
-    const auto& [host, user, certificate, program] = key;
-    load.mutable_client()->set_address(host);
-    load.mutable_client()->set_user(user);
-    load.mutable_client()->set_certificate(certificate);
-    load.mutable_client()->set_program(program);
-    load.set_connections(row.counts->connections);
+    const auto more = unlisted.extract(key);
+    add(key, row.counts->connections + (more.empty() ? 0 : more.mapped()));
+    raftkvpb::ClientLoad& load = list.back();
     load.set_watches(row.counts->watches);
     load.set_calls(row.counts->calls);
     load.set_failed_calls(row.counts->failed_calls);
@@ -55,6 +73,7 @@ std::vector<raftkvpb::ClientLoad> ClientTable::List(Time now) const {
     load.set_bytes_per_second(static_cast<double>(total.bytes - row.at_mark_before.bytes) /
                               seconds);
   }
+  for (const auto& [key, connections] : unlisted) add(key, connections);
   return list;
 }
 

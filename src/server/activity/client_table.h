@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "activity.pb.h"
@@ -19,6 +20,8 @@ namespace raftkv::server {
 class ClientTable {
  public:
   using Time = std::chrono::steady_clock::time_point;
+  // Counts the connections that have made no call, by host and certificate.
+  using Unused = std::map<std::pair<std::string, std::string>, uint64_t>;
   static constexpr size_t kClientsMax = 1000;
   static constexpr char kOthers[] = "(others)";
 
@@ -28,7 +31,7 @@ class ClientTable {
   std::shared_ptr<ClientCounts> Find(const raftkvpb::ClientName& name);
   // Moves the window of the rates on, and makes room. Call it about once a second.
   void Step(Time now);
-  std::vector<raftkvpb::ClientLoad> List(Time now) const;
+  std::vector<raftkvpb::ClientLoad> List(Time now, const Unused& unused = {}) const;
 
  private:
   struct Totals {
@@ -46,6 +49,8 @@ class ClientTable {
   using Rows = std::map<std::array<std::string, 4>, Row>;  // by the fields of a ClientName
 
   void ForgetThoseGoneLongest();
+  // Returns the connections that have made no call, by the rows in which they are listed.
+  static std::map<Rows::key_type, uint64_t> RowsOf(const Unused& unused);
 
   Rows rows_;
   uint64_t finds_ = 0;

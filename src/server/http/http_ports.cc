@@ -6,10 +6,11 @@
 namespace raftkv::server {
 
 HttpPorts::HttpPorts(const HttpLimits& limits, const HttpHandler* handler, int descriptors_end,
-                     const tls::CertificateFiles* certificates)
+                     const tls::CertificateFiles* certificates,
+                     std::shared_ptr<ConnectionRoom> room)
     : certificates_(certificates),
       http2_connections_max_(limits.connections / 2),
-      connections_("HTTP", descriptors_end, limits.memory),
+      connections_("HTTP", descriptors_end, limits.memory, std::move(room)),
       server_(limits, handler) {
   http2_group_.memory = limits.memory;
 }

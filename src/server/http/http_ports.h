@@ -16,9 +16,10 @@ namespace raftkv::server {
 class HttpPorts {
  public:
   // Connections may use the descriptors below `descriptors_end`. `handler` and `certificates` must
-  // outlive this object; the latter may be null if no URL is https.
+  // outlive this object; the latter may be null if no URL is https. `room` is as for ConnectionLimit.
   HttpPorts(const HttpLimits& limits, const HttpHandler* handler, int descriptors_end,
-            const tls::CertificateFiles* certificates);
+            const tls::CertificateFiles* certificates,
+            std::shared_ptr<ConnectionRoom> room = nullptr);
   ~HttpPorts();  // Stops at once.
 
   // Serves HTTP/1 and HTTP/2 at `urls`, and returns their ports. Fails as ConnectionAcceptor::Listen

@@ -1,7 +1,5 @@
 #include "server/http/http_server.h"
 
-#include <unistd.h>
-
 #include <future>
 #include <utility>
 
@@ -22,7 +20,7 @@ HttpServer::~HttpServer() { Stop(); }
 void HttpServer::Take(bool at_client_port, rpc::Accepted accepted) {
   std::lock_guard lock(mutex_);
   if (is_draining_) {
-    close(accepted.socket);
+    rpc::CloseAccepted(accepted.socket, accepted.slot.get());
     return;
   }
   // std::function wants what it holds to be copyable.
@@ -33,18 +31,10 @@ void HttpServer::Take(bool at_client_port, rpc::Accepted accepted) {
 }
 
 void HttpServer::Add(rpc::Accepted accepted, bool at_client_port) {
-  // Other clients may have taken so many descriptors that the usual limit is out of reach. Then the
-  // present number of connections is the limit for a while.
-  constexpr size_t kIdleMin = 8;  // so that new connections don't replace each other
-  const auto now = rpc::EventLoop::Clock::now();
-  if (accepted.is_crowded) crowding_ = {clients_.connections(), now + resources_.limits.idle};
-  if (now < crowding_.until && clients_.connections() + 1 >= crowding_.connections &&
-      clients_.idle() >= kIdleMin) {
-    clients_.AbortLongestIdle();
-  }
-  if (clients_.connections() >= resources_.limits.connections && !clients_.AbortLongestIdle()) {
-    close(accepted.socket);
-    return;
+  rpc::Slot* const slot = accepted.slot.get();
+  if (clients_.connections() >= resources_.limits.connections) {
+    if (slot != nullptr) slot->ReportFullServer();
+    if (!clients_.MakeRoomFor(slot)) return rpc::CloseAccepted(accepted.socket, slot);
   }
   HttpOrigin origin{.address = rpc::AddressOf(accepted.socket),
                     .certificate_name = accepted.bytes->PeerName(),
@@ -53,9 +43,10 @@ void HttpServer::Add(rpc::Accepted accepted, bool at_client_port) {
                     .connection = ~connections_made_++};  // those of HTTP/2 count up from 1
   origin.client = std::make_shared<ClientConnection>(origin.connection, origin.address,
                                                      origin.certificate_name);
+  origin.client->SetSlot(accepted.slot);
   const auto connection = std::make_shared<Http1Connection>(&resources_, &clients_,
                                                             std::move(accepted), std::move(origin));
-  clients_.Add(connection, /*is_connection=*/true);
+  clients_.Add(connection, /*is_connection=*/true, slot);
   connection->Start();
 }
 

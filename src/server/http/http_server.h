@@ -45,10 +45,6 @@ class HttpServer {
   HttpResources resources_;
   HttpClients clients_;
   uint64_t connections_made_ = 0;  // used by the loop's thread
-  struct {
-    size_t connections = 0;
-    rpc::EventLoop::Clock::time_point until;
-  } crowding_;
   std::mutex mutex_;
   bool is_draining_ = false;
 };

@@ -1,6 +1,5 @@
 #include "server/net/connection_acceptor.h"
 
-#include <fcntl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -27,6 +26,9 @@ namespace {
 // there is one again, and the listeners are ready all the time.
 constexpr auto kExhaustedPause = std::chrono::milliseconds(100);
 
+// How long to wait for other threads to close the connections that have made room for new ones.
+constexpr auto kClosingPause = std::chrono::milliseconds(1);
+
 // How long a client may take to show its protocol, and then for the rest of a TLS handshake.
 constexpr auto kSilenceMax = std::chrono::seconds(10);
 // At a port that serves both gRPC and HTTP/1, a client may wait this long before its first byte, as
@@ -34,8 +36,6 @@ constexpr auto kSilenceMax = std::chrono::seconds(10);
 constexpr auto kUnusedMax = std::chrono::seconds(60);
 // After so long, it may have to give its descriptor to another client.
 constexpr auto kSilenceWhenFull = std::chrono::seconds(2);
-// With fewer than these, a port is crowded.
-constexpr int kSpareDescriptors = 16;
 
 // The TLS alert protocol_version (RFC 8446, 6).
 constexpr char kVersionAlert[] = "\x15\x03\x03\x00\x02\x02\x46";
@@ -70,13 +70,12 @@ class ConnectionAcceptor::Listener final : public rpc::EventLoop::Socket {
       const int fd = accept4(socket, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
       if (fd >= 0) {
         acceptor_->Add(fd, this);
+        if (acceptor_->limit_->room().is_closing_many()) PauseFor(kClosingPause);
       } else if (errno == EAGAIN) {
         return;
       } else if (errno != EINTR && errno != ECONNABORTED) {
         acceptor_->limit_->CannotAccept(errno);
-        Pause(true);
-        acceptor_->loop_.SetTimer(rpc::EventLoop::Clock::now() + kExhaustedPause,
-                                  [this] { Pause(false); });
+        PauseFor(kExhaustedPause);
       }
     }
   }
@@ -86,6 +85,10 @@ class ConnectionAcceptor::Listener final : public rpc::EventLoop::Socket {
   const bool takes_tls;
 
  private:
+  void PauseFor(std::chrono::milliseconds time) {
+    Pause(true);
+    acceptor_->loop_.SetTimer(rpc::EventLoop::Clock::now() + time, [this] { Pause(false); });
+  }
   void Pause(bool is_paused) {
     is_paused_ = is_paused;
     acceptor_->loop_.ChangeEvents(socket, is_paused ? 0U : EPOLLIN, this);
@@ -98,18 +101,15 @@ class ConnectionAcceptor::Listener final : public rpc::EventLoop::Socket {
 
 class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
  public:
-  Newcomer(ConnectionAcceptor* acceptor, int socket, const Listener* listener)
-      : acceptor_(acceptor), socket_(socket), listener_(listener) {}
+  Newcomer(ConnectionAcceptor* acceptor, int socket, const Listener* listener,
+           std::shared_ptr<ConnectionRoom::Tenant> tenant)
+      : acceptor_(acceptor), socket_(socket), listener_(listener), tenant_(std::move(tenant)) {}
   ~Newcomer() override {
-    if (const int socket = Release(); socket >= 0) close(socket);
+    if (const int socket = Release(); socket >= 0) rpc::CloseAccepted(socket, tenant_.get());
   }
 
   void Begin(std::list<Newcomer>::iterator place) {
     place_ = place;
-    memory_ = acceptor_->room_.Admit(
-        socket_, listener_->takes_tls ? kHandshakeBytes
-                                      : IdleConnectionBytes(/*is_http2=*/true, /*is_tls=*/false));
-    if (memory_ == nullptr) return End();
     WaitForClient();
     // Edge-triggered, because the first bytes are only looked at, and stay in the socket.
     if (!acceptor_->loop_.Watch(socket_, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, this)) End();
@@ -121,23 +121,13 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     if (!is_away_ && (Advance() || (has_hung_up_ && !is_away_))) End();
   }
 
-  // Ends the connection if its client is silent. Returns whether it has freed its descriptor.
-  bool GiveWay() {
-    if (is_away_) return false;
-    char byte = 0;
-    const bool waits_for_us =
-        (tls_ != nullptr || bytes_seen_ == 0) && recv(socket_, &byte, 1, MSG_PEEK) > 0;
-    if (waits_for_us || rpc::EventLoop::Clock::now() - since_ < kSilenceWhenFull) return false;
-    End();
-    return true;
-  }
-
  private:
   void End() { acceptor_->newcomers_.erase(place_); }
 
   // Stops watching the socket, and returns it.
   int Release() {
     acceptor_->loop_.CancelTimer(timer_);
+    acceptor_->loop_.CancelTimer(silence_timer_);
     if (socket_ >= 0) acceptor_->loop_.Remove(socket_, this);
     return std::exchange(socket_, -1);
   }
@@ -146,6 +136,22 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     since_ = since;
     acceptor_->loop_.CancelTimer(timer_);
     timer_ = acceptor_->loop_.SetTimer(since_ + kSilenceMax, [this] { OnTimeout(); });
+    tenant_->use.Set(rpc::ConnectionUse::kIdle);
+    acceptor_->loop_.CancelTimer(silence_timer_);
+    silence_timer_ = acceptor_->loop_.SetTimer(since_ + kSilenceWhenFull, [this] { OnSilence(); });
+  }
+
+  void OnSilence() {
+    if (is_away_) return;  // OnBack sets the timer again
+    char byte = 0;
+    const bool waits_for_us =
+        (tls_ != nullptr || bytes_seen_ == 0) && recv(socket_, &byte, 1, MSG_PEEK) > 0;
+    if (waits_for_us) return;
+    tenant_->use.Set(rpc::ConnectionUse::kExpendable);
+    if (acceptor_->limit_->Allows(socket_) || !tenant_->is_guest()) return;
+    // The few descriptors for guests are meant for probes and operators, who speak at once.
+    tenant_->ReportRefusal();
+    End();
   }
 
   void OnTimeout() {
@@ -172,10 +178,11 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     End();
   }
 
-  // Puts off the guess at the protocol, which may be wrong, unless memory is short. The HTTP/2
-  // server soon closes a connection that stays silent.
+  // Puts off the guess at the protocol, which may be wrong, unless room is short and the client holds
+  // much of it. The HTTP/2 server soon closes a connection that stays silent.
   bool MayStayUnused() const {
-    return acceptor_->expects_grpc_ && acceptor_->take_http1_ && !acceptor_->room_.is_full() &&
+    return acceptor_->expects_grpc_ && acceptor_->take_http1_ &&
+           (!acceptor_->limit_->room().has_guests() || tenant_->Weight() == 0) &&
            rpc::EventLoop::Clock::now() - since_ < kUnusedMax;
   }
 
@@ -209,7 +216,12 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
 
   bool HandOverAsHttp2() {
     if (acceptor_->take_http2_) return HandOver(acceptor_->take_http2_);
-    acceptor_->GiveToHttp2(Release(), *listener_);
+    return HandOverToGrpc(/*is_tls=*/false);
+  }
+
+  bool HandOverToGrpc(bool is_tls) {
+    tenant_->Leave();  // gRPC does not tell when it closes a socket
+    acceptor_->GiveToGrpc(Release(), *listener_, is_tls);
     return true;
   }
 
@@ -225,10 +237,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     }
     is_raft_stream_ = acceptor_->take_raft_streams_ &&
                       std::ranges::count(hello.protocols, kRaftStreamProtocol) > 0;
-    if (!is_raft_stream_ && !acceptor_->take_http2_) {
-      acceptor_->GiveToGrpc(Release(), *listener_, /*is_tls=*/true);
-      return true;
-    }
+    if (!is_raft_stream_ && !acceptor_->take_http2_) return HandOverToGrpc(/*is_tls=*/true);
     tls_ = acceptor_->streams_.Make(socket_, /*is_tls=*/true);
     WaitForClient();
     return tls_ == nullptr || ShakeHands();
@@ -238,6 +247,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     if (!acceptor_->handshakes_ || is_late_ || tls_->is_open())
       return !tls_->Handshake() || SortOpenTls();
     is_away_ = true;
+    tenant_->use.Set(rpc::ConnectionUse::kIdle);
     left_at_ = rpc::EventLoop::Clock::now();
     acceptor_->handshakes_->Post([this] {
       acceptor_->loop_.Post(
@@ -267,10 +277,11 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     rpc::Accepted accepted = tls_ != nullptr
                                  ? rpc::Accepted{socket, std::move(tls_), /*is_tls=*/true}
                                  : rpc::Accepted::Plain(socket);
-    accepted.is_crowded =
-        !acceptor_->limit_->Allows(socket + kSpareDescriptors) || acceptor_->room_.is_full();
-    memory_->Resize(IdleConnectionBytes(&taker != &acceptor_->take_http1_, accepted.is_tls));
-    accepted.memory = std::move(memory_);
+    tenant_->use.Set(rpc::ConnectionUse::kIdle);
+    tenant_->use.NoteCall();
+    tenant_->Settle(IdleConnectionBytes(&taker != &acceptor_->take_http1_, accepted.is_tls),
+                    accepted.bytes->PeerName());
+    accepted.slot = tenant_;
     taker(std::move(accepted));
     return true;
   }
@@ -287,12 +298,13 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
   ConnectionAcceptor* const acceptor_;
   int socket_;  // -1: it was passed on
   const Listener* const listener_;
+  const std::shared_ptr<ConnectionRoom::Tenant> tenant_;
   std::list<Newcomer>::iterator place_;
   rpc::EventLoop::Clock::time_point since_;  // it is the client's turn
   rpc::EventLoop::Clock::time_point left_at_;
   rpc::EventLoop::Timer timer_;
+  rpc::EventLoop::Timer silence_timer_;
   size_t bytes_seen_ = 0;
-  std::shared_ptr<MemoryHold> memory_;
   std::unique_ptr<rpc::ByteStream> tls_;  // once the handshake has begun
   bool is_raft_stream_ = false;
   bool is_away_ = false;   // another thread uses `tls_`
@@ -353,32 +365,23 @@ void ConnectionAcceptor::Stop() {
 }
 
 void ConnectionAcceptor::Add(int socket, const Listener* listener) {
-  socket = MakeRoomFor(socket);
-  if (!limit_->Admit(socket)) {
+  std::shared_ptr<ConnectionRoom::Tenant> tenant = limit_->room().Admit(
+      limit_, socket,
+      listener->takes_tls ? kHandshakeBytes
+                          : IdleConnectionBytes(/*is_http2=*/true, /*is_tls=*/false));
+  if (tenant == nullptr) {
     close(socket);
   } else if (take_http1_ || take_raft_streams_ || listener->takes_tls) {
-    const auto place = newcomers_.emplace(newcomers_.end(), this, socket, listener);
+    const auto place =
+        newcomers_.emplace(newcomers_.end(), this, socket, listener, std::move(tenant));
     place->Begin(place);
+  } else if (take_http2_) {
+    rpc::Accepted accepted = rpc::Accepted::Plain(socket);
+    accepted.slot = std::move(tenant);
+    take_http2_(std::move(accepted));
   } else {
-    GiveToHttp2(socket, *listener);
-  }
-}
-
-// If the socket's descriptor is beyond the limit, tries to exchange it for that of a silent client.
-// Returns the socket's descriptor.
-int ConnectionAcceptor::MakeRoomFor(int socket) {
-  if (limit_->Allows(socket) || newcomers_.empty() || !newcomers_.front().GiveWay()) return socket;
-  const int lower = fcntl(socket, F_DUPFD_CLOEXEC, 0);
-  if (lower < 0) return socket;
-  close(socket);
-  return lower;
-}
-
-void ConnectionAcceptor::GiveToHttp2(int socket, const Listener& listener) {
-  if (take_http2_) {
-    take_http2_(rpc::Accepted::Plain(socket));
-  } else {
-    GiveToGrpc(socket, listener, /*is_tls=*/false);
+    tenant->Leave();
+    GiveToGrpc(socket, *listener, /*is_tls=*/false);
   }
 }
 

@@ -85,8 +85,6 @@ class ConnectionAcceptor {
   using GrpcAcceptor = std::unique_ptr<grpc::experimental::ExternalConnectionAcceptor>;
 
   void Add(int socket, const Listener* listener);
-  int MakeRoomFor(int socket);
-  void GiveToHttp2(int socket, const Listener& listener);
   void GiveToGrpc(int socket, const Listener& listener, bool is_tls);
 
   ConnectionLimit* const limit_;
@@ -103,9 +101,8 @@ class ConnectionAcceptor {
   std::optional<WorkerPool> handshakes_;
   // Used by the loop's thread while it runs.
   rpc::ByteStreams streams_;
-  ConnectionRoom room_{limit_};
   std::list<Listener> listeners_;
-  std::list<Newcomer> newcomers_;  // the oldest first
+  std::list<Newcomer> newcomers_;
 };
 
 }  // namespace raftkv::server

@@ -67,19 +67,6 @@ StatusOr<DescriptorShares> ClaimDescriptors() {
   return shares;
 }
 
-bool ConnectionLimit::Admit(int descriptor) {
-  if (Allows(descriptor)) return true;
-  CountRefusal();
-  if (log_pause_.Over()) {
-    LogWarning(
-        "refused a {} connection: {} files and connections are open, and the rest of what this "
-        "process may open is kept for the database; refused since the start={}. Raise the limit "
-        "of open files, or find out who connects so often",
-        whose_, descriptor, refused());
-  }
-  return false;
-}
-
 void ConnectionLimit::CannotAccept(int error) {
   if (log_pause_.Over())
     LogWarning("can't accept {} connections: {}", whose_, std::strerror(error));

@@ -1,20 +1,22 @@
 // Divides this process's file descriptors between connections and the database.
 //
 // If the database can't open a file, the node ends. So connections may use only a part of the
-// descriptors. This needs no counting, because the kernel always assigns the lowest free number:
-// closing every connection whose number is beyond a limit leaves all higher numbers to others.
+// descriptors. The kernel always assigns the lowest free number, so a new connection whose number is
+// beyond a limit shows that this part is used up. connection_room.h says what happens then.
 #pragma once
 
 #include <sys/resource.h>
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 
 #include "common/log_pause.h"
 #include "common/machine/memory_budget.h"
 #include "common/status.h"
+#include "server/net/connection_room.h"
 
 namespace raftkv::server {
 
@@ -50,18 +52,22 @@ DescriptorShares ShareDescriptors(rlim_t limit);
 // to do.
 StatusOr<DescriptorShares> ClaimDescriptors();
 
-// Decides which new connections may stay, and counts the refused ones. Thread-safe.
+// Holds the limits for the connections of a port, and counts the refused ones. Thread-safe.
 class ConnectionLimit {
  public:
   // Creates a limit. `whose` names the connections in the log, as in "client". `end` is the first
-  // descriptor that they may not use.
-  ConnectionLimit(std::string whose, int end, MemoryBudget* budget = NoMemoryLimit())
-      : whose_(std::move(whose)), end_(end), memory_(budget) {}
+  // descriptor that they may not use. The ports for clients share a `room`; null: the port is alone.
+  ConnectionLimit(std::string whose, int end, MemoryBudget* budget = NoMemoryLimit(),
+                  std::shared_ptr<ConnectionRoom> room = nullptr)
+      : whose_(std::move(whose)),
+        end_(end),
+        memory_(budget),
+        room_(room != nullptr ? std::move(room)
+                              : std::make_shared<ConnectionRoom>(/*is_for_clients=*/false)) {}
 
-  // Returns whether the newly accepted connection `descriptor` may stay. If not, the caller closes
-  // it.
-  bool Admit(int descriptor);
-  // Returns the same, but counts and logs nothing.
+  const std::string& whose() const { return whose_; }
+  ConnectionRoom& room() const { return *room_; }
+  // Returns whether `descriptor` is within the limit.
   bool Allows(int descriptor) const { return descriptor < end_; }
   // Logs, at most once in a while, that connections can't even be accepted.
   void CannotAccept(int error);
@@ -76,6 +82,7 @@ class ConnectionLimit {
   const std::string whose_;
   const int end_;
   MemoryBudget* const memory_;
+  const std::shared_ptr<ConnectionRoom> room_;
   std::atomic<uint64_t> refused_{0};
   LogPause log_pause_;
 };

@@ -4,11 +4,11 @@
 
 namespace raftkv::server {
 
-void HttpClients::Add(std::shared_ptr<AnswerSink> client, bool is_connection) {
+void HttpClients::Add(std::shared_ptr<AnswerSink> client, bool is_connection, rpc::Slot* slot) {
   if (is_connection) ++connections_;
   AnswerSink* const key = client.get();
   std::lock_guard lock(mutex_);
-  entries_.emplace(key, Entry{std::move(client), is_connection, idle_.end()});
+  entries_.emplace(key, Entry{std::move(client), is_connection, slot, idle_.end()});
 }
 
 void HttpClients::Remove(AnswerSink* client) {
@@ -24,7 +24,12 @@ void HttpClients::Remove(AnswerSink* client) {
 }
 
 void HttpClients::SetIdle(AnswerSink* client, bool is_idle) {
-  auto& place = entries_.at(client).idle_place;
+  Entry& entry = entries_.at(client);
+  if (entry.slot != nullptr) {
+    entry.slot->use.Set(is_idle ? rpc::ConnectionUse::kExpendable : rpc::ConnectionUse::kBusy);
+    entry.slot->use.NoteCall();
+  }
+  auto& place = entry.idle_place;
   if (place != idle_.end()) idle_.erase(std::exchange(place, idle_.end()));
   if (is_idle && is_stopping_) {
     client->Abort();
@@ -33,18 +38,31 @@ void HttpClients::SetIdle(AnswerSink* client, bool is_idle) {
   }
 }
 
-bool HttpClients::AbortLongestIdle() {
-  if (idle_.empty()) return false;
-  AnswerSink* const client = idle_.front();
+bool HttpClients::MakeRoomFor(const rpc::Slot* newcomer) {
+  AnswerSink* chosen = nullptr;
+  uint64_t most = 0;
+  for (AnswerSink* const client : idle_) {
+    const uint64_t weight = rpc::WeightOf(entries_.at(client).slot);
+    if (chosen != nullptr && weight <= most) continue;
+    chosen = client;
+    most = weight;
+    // This ends the search at once during a leak.
+    if (2 * most > connections_) break;
+  }
+  if (chosen == nullptr || (2 * most <= connections_ && most < rpc::WeightOf(newcomer)))
+    return false;
+  AbortIdle(chosen);
+  return true;
+}
+
+void HttpClients::AbortIdle(AnswerSink* client) {
   SetIdle(client, false);
   client->Abort();
-  return true;
 }
 
 void HttpClients::BeginStop() {
   is_stopping_ = true;
-  while (AbortLongestIdle()) {
-  }
+  while (!idle_.empty()) AbortIdle(idle_.front());
 }
 
 void HttpClients::AbortAll() {

@@ -9,6 +9,7 @@
 #include <mutex>
 #include <unordered_map>
 
+#include "rpc/slot.h"
 #include "server/http/wire/exchange.h"
 
 namespace raftkv::server {
@@ -16,20 +17,20 @@ namespace raftkv::server {
 // Only the loop's thread may use it, except for WaitUntilEmpty.
 class HttpClients {
  public:
-  // Keeps a client alive until Remove.
-  void Add(std::shared_ptr<AnswerSink> client, bool is_connection);
+  // Keeps a client alive until Remove. `slot` is that of a connection, which keeps it alive.
+  void Add(std::shared_ptr<AnswerSink> client, bool is_connection, rpc::Slot* slot = nullptr);
   void Remove(AnswerSink* client);
 
   // Says whether the server waits for a client's request. If so, it is the last one to give way.
   void SetIdle(AnswerSink* client, bool is_idle);
-  // Aborts the client that has been idle longest. Returns false if none is idle.
-  bool AbortLongestIdle();
+  // Aborts the longest idle connection of the client that holds the most. Returns false if none is
+  // idle, or if the client of `newcomer`, which may be null, holds more.
+  bool MakeRoomFor(const rpc::Slot* newcomer);
   // Aborts those that are idle, now and from now on.
   void BeginStop();
   void AbortAll();
 
   size_t connections() const { return connections_; }
-  size_t idle() const { return idle_.size(); }
   bool is_stopping() const { return is_stopping_; }
   // Returns false if there are still clients at `deadline`.
   bool WaitUntilEmpty(std::chrono::system_clock::time_point deadline);
@@ -38,8 +39,11 @@ class HttpClients {
   struct Entry {
     std::shared_ptr<AnswerSink> client;
     bool is_connection;
+    rpc::Slot* slot;
     std::list<AnswerSink*>::iterator idle_place;
   };
+
+  void AbortIdle(AnswerSink* client);
 
   std::mutex mutex_;  // for changes of entries_
   std::condition_variable emptied_;

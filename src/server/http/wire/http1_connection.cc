@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -53,13 +52,13 @@ Http1Connection::Http1Connection(HttpResources* resources, HttpClients* clients,
       socket_(accepted.socket),
       bytes_(std::move(accepted.bytes)),
       origin_(std::move(origin)),
-      idle_memory_(std::move(accepted.memory)),
+      slot_(std::move(accepted.slot)),
       deadline_(&resources->loop, [this] { OnDeadline(); }),
       reader_(resources->limits.body_bytes, origin_) {}
 
 Http1Connection::~Http1Connection() {
   resources_->loop.Remove(socket_, this);
-  close(socket_);
+  rpc::CloseAccepted(socket_, slot_.get());
 }
 
 void Http1Connection::Start() {
@@ -183,6 +182,7 @@ void Http1Connection::BeginAnswer() {
   deadline_.Clear();  // the exchange has its own
   if (input_.empty()) input_.shrink_to_fit();
   exchange_ = Exchange::Begin(resources_, reader_.TakeRequest(), this);
+  if (exchange_->is_delayed()) current_.body_ticket.reset();
   if (exchange_->wait() != HttpWait::kEvents || current_.has_head) return;
   current_.listens = current_.closes = true;
   current_.body_ticket.reset();

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "common/machine/memory_hold.h"
 #include "rpc/byte_stream.h"
 #include "server/http/wire/clients.h"
 #include "server/http/wire/websocket.h"
@@ -62,7 +63,7 @@ class Http1Connection final : public AnswerSink, public rpc::EventLoop::Socket {
   const int socket_;
   const std::unique_ptr<rpc::ByteStream> bytes_;
   const HttpOrigin origin_;
-  const std::shared_ptr<MemoryHold> idle_memory_;
+  const std::shared_ptr<rpc::Slot> slot_;
   MemoryHold request_memory_{resources_->limits.memory, MemoryBudget::kClients};
   State state_ = State::kIdle;
   Deadline deadline_;

@@ -12,7 +12,7 @@ struct HttpLimits {
   using Time = std::chrono::milliseconds;
 
   size_t body_bytes = 1 << 20;
-  // At this many connections, a new one replaces the one that has waited longest for its client.
+  // At this many connections, a new one replaces an idle one of the client that holds the most.
   size_t connections = 256;
   // Requests that are being answered or wait for their turn. Watches, locks and elections count as
   // streams. Probes, and the renewals of leases, count by themselves.
