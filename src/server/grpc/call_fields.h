@@ -8,6 +8,8 @@
 
 #include "rpc/server.h"
 #include "server/api/methods.h"
+#include "server/config/etcd_version.h"
+#include "server/net/rpc_status.h"
 
 namespace raftkv::server {
 
@@ -17,11 +19,41 @@ struct CallFields {
   std::optional<std::string> client;    // of its session
   std::optional<std::string> sequence;  // the same
   std::optional<std::chrono::nanoseconds> timeout;
+  bool has_malformed_timeout = false;
   bool requires_leader = false;
   bool forwarded = false;
   bool is_cpp_client = false;
   bool is_go_client = false;
   int client_minor = 0;
+
+  // Takes a header field of the call, and ignores those that it does not know.
+  void Read(std::string_view name, std::string_view value) {
+    // The first of several fields counts.
+    const auto set = [value](std::optional<std::string>* field) {
+      if (!*field) *field = value;
+    };
+    if (name == "grpc-timeout") {
+      timeout = ParseTimeout(value);
+      if (!timeout) has_malformed_timeout = true;
+    } else if (name == "user-agent") {
+      is_cpp_client = value.starts_with("grpc-c++/");
+      is_go_client = value.find("grpc-go/") != std::string_view::npos;
+    } else if (name == "client-api-version") {
+      client_minor = EtcdMinorOf(value);
+    } else if (name == "hasleader") {
+      requires_leader = value == "true";
+    } else if (name == kForwardedMeta) {
+      forwarded = true;
+    } else if (name == "token") {
+      set(&token);
+    } else if (name == "authorization") {
+      set(&authorization);
+    } else if (name == "raftkv-client") {
+      set(&client);
+    } else if (name == "raftkv-sequence") {
+      set(&sequence);
+    }
+  }
 
   // Returns the token, or "". Of several the first counts, as in etcd.
   std::string_view Token() const {
@@ -31,6 +63,9 @@ struct CallFields {
     return std::string_view(*sent).substr(sent->starts_with(kBearer) ? kBearer.size() : 0);
   }
 
+  bool HasCredentials(const rpc::Caller& caller) const {
+    return token || authorization || !caller.certificate_name.empty();
+  }
   Credentials MakeCredentials(const rpc::Caller& caller) const {
     Credentials credentials;
     credentials.token = Token();

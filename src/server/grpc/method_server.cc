@@ -10,7 +10,7 @@
 
 #include "common/etcd_errors.h"
 #include "common/log.h"
-#include "server/config/etcd_version.h"
+#include "server/activity/rate_limiter.h"
 #include "server/grpc/call_fields.h"
 #include "server/grpc/caller_connection.h"
 #include "server/grpc/deferred_sender.h"
@@ -59,8 +59,10 @@ class MethodServer::Incoming final : public rpc::Stream {
   const MemoryBudget& memory() const { return server_->server_.memory(); }
   RecentLogins* recent_logins() const { return &server_->recent_logins_; }
   Credentials MakeCredentials() const { return fields_.MakeCredentials(*caller_); }
-  bool HasCredentials() const {
-    return fields_.token || fields_.authorization || !caller_->certificate_name.empty();
+  bool HasCredentials() const { return fields_.HasCredentials(*caller_); }
+  bool MayBeLimited() const { return method_->limiter != nullptr && method_->limiter->is_active(); }
+  std::unique_ptr<CallPacer> MakePacer() const {
+    return method_->limiter->Pace(server_->loop_, MakeCredentials());
   }
   // Works like Send, but the message need not be in memory.
   void SendAny(EncodedMessage&& message, bool answers_write = false) {
@@ -87,27 +89,9 @@ class MethodServer::Incoming final : public rpc::Stream {
       }
     } else if (name == ":method") {
       http_method_ = value;
-    } else if (name == "grpc-timeout") {
-      fields_.timeout = ParseTimeout(value);
-      if (!fields_.timeout) has_malformed_timeout_ = true;
-    } else if (name == "user-agent") {
-      MeetCaller(*caller_, value);
-      fields_.is_cpp_client = value.starts_with("grpc-c++/");
-      fields_.is_go_client = value.find("grpc-go/") != std::string_view::npos;
-    } else if (name == "client-api-version") {
-      fields_.client_minor = EtcdMinorOf(value);
-    } else if (name == "hasleader") {
-      fields_.requires_leader = value == "true";
-    } else if (name == kForwardedMeta) {
-      fields_.forwarded = true;
-    } else if (name == "token") {
-      Set(value, &fields_.token);
-    } else if (name == "authorization") {
-      Set(value, &fields_.authorization);
-    } else if (name == "raftkv-client") {
-      Set(value, &fields_.client);
-    } else if (name == "raftkv-sequence") {
-      Set(value, &fields_.sequence);
+    } else {
+      if (name == "user-agent") MeetCaller(*caller_, value);
+      fields_.Read(name, value);
     }
   }
   void OnHeaders() override;
@@ -157,11 +141,6 @@ class MethodServer::Incoming final : public rpc::Stream {
     FinishStream(ErrTooManyRequests(), this);
   }
 
-  // The first of several fields counts.
-  static void Set(std::string_view value, std::optional<std::string>* field) {
-    if (!*field) *field = value;
-  }
-
   MethodServer* const server_;
   const std::shared_ptr<const rpc::Caller> caller_;
   const Method* method_ = nullptr;
@@ -170,7 +149,6 @@ class MethodServer::Incoming final : public rpc::Stream {
   rpc::Fields other_fields_;  // kept only while the request may be for somebody else
   std::shared_ptr<PlainRequest> plain_;
   std::shared_ptr<DeferredSender> sender_;
-  bool has_malformed_timeout_ = false;
   bool has_begun_ = false;
   CallFields fields_;
   Served* served_ = nullptr;
@@ -197,6 +175,20 @@ class MethodServer::RequestCall : public Served, public ServerCall {
       stream_->Finish(rpc::kInternalCode, "more than one request");
       return;
     }
+    if (!stream_->MayBeLimited()) return Serve(std::move(message));
+    pacer_ = stream_->MakePacer();
+    const Status status =
+        pacer_->Admit(message.size(), /*is_stream=*/false, stream_->fields().timeout);
+    if (!status.ok()) return FinishStream(status, stream_);
+    const auto waiting = std::make_shared<std::string>(std::move(message));
+    stream_->CountKept(std::ssize(*waiting));
+    const auto serve = [this, waiting] {
+      stream_->CountKept(-std::ssize(*waiting));
+      if (!client_left_) Serve(std::move(*waiting));
+    };
+    if (!pacer_->Defer(serve)) serve();
+  }
+  void Serve(std::string&& message) {
     request_ = message;
     trace.SetRequestBytes(message.size());
     if (message.size() <= kKeptBytesMax && !stream_->fields().Token().empty()) {
@@ -244,6 +236,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   rpc::EventLoop* const loop_;
   Incoming* stream_;  // null: the client has gone
   std::unique_ptr<StallTimer> stall_timer_;
+  std::unique_ptr<CallPacer> pacer_;  // null unless there are rate limits
 
  private:
   // A larger request is freed at once. It costs so much that the gate's shortcut gains nothing.
@@ -301,6 +294,7 @@ class MethodServer::UnaryCall final : public RequestCall {
       status_ = ErrTooManyRequests();
     }
     if (stream_ != nullptr && status_.ok()) {
+      if (pacer_ != nullptr) pacer_->Charge(answer_.size());
       if (scan_token_ != nullptr) {
         // Other scans may be waiting for this memory. A status can't follow a part of a message.
         stream_->ExemptUnsent();
@@ -413,7 +407,11 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     }
     stream_->NameConnection(&context);
     context.credentials = stream_->MakeCredentials();
-    method.serve_stream(this);
+    if (!stream_->MayBeLimited()) return method.serve_stream(this);
+    pacer_ = stream_->MakePacer();
+    const Status status = pacer_->Admit(0, /*is_stream=*/true, stream_->fields().timeout);
+    if (!status.ok()) return Finish(status);
+    if (!pacer_->Defer([this, &method] { method.serve_stream(this); })) method.serve_stream(this);
   }
 
   // Served
@@ -429,7 +427,9 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     TellRead();
   }
   void OnSent() override {
-    if (std::exchange(writing_, false) && !finished_) handler_->OnWritten();
+    if (!std::exchange(writing_, false) || finished_) return;
+    // To the method, a client that is over its rate looks like one that reads slowly.
+    if (pacer_ == nullptr || left_ || !pacer_->Defer([this] { TellWritten(); })) TellWritten();
   }
   void OnClosed() override {
     stream_ = nullptr;
@@ -465,6 +465,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     loop_->Post([this, message = std::move(message)]() mutable {
       writing_ = true;
       if (stream_ != nullptr) {
+        if (stream_->MayBeLimited()) Charge(message.size());
         stream_->SendAny(std::move(message));
       } else {
         OnSent();
@@ -491,6 +492,16 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   static constexpr size_t kRequestsMax = 16;
   static constexpr ptrdiff_t kRequestOverhead = sizeof(std::string);
 
+  void Charge(size_t bytes) {
+    // The limit may be younger than the stream, whose token may have expired since.
+    if (const rpc::Slot* const slot = context.client->slot(); pacer_ == nullptr && slot != nullptr)
+      pacer_ = std::make_unique<CallPacer>(stream_->method()->limiter, loop_, slot->Owner());
+    if (pacer_ != nullptr) pacer_->Charge(bytes);
+  }
+  void TellWritten() {
+    if (!finished_) handler_->OnWritten();
+  }
+
   // Passes on the next request, if the method waits for one.
   void TellRead() {
     if (telling_ || finished_) return;
@@ -511,10 +522,14 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
 
   // The client has gone, or its deadline has passed.
   void Leave() {
-    if (std::exchange(left_, true) || handler_ == nullptr) return;
+    if (std::exchange(left_, true)) return;
+    const bool was_waiting = pacer_ != nullptr && pacer_->Cancel();
+    if (was_waiting && handler_ == nullptr) Finish({Code::kCancelled, "context canceled"});
+    if (handler_ == nullptr) return;
     requests_end_ = true;
     TellRead();
     handler_->OnCancelled();
+    if (was_waiting) TellWritten();
   }
 
   void End() {
@@ -527,7 +542,8 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   rpc::EventLoop* const loop_;
   Incoming* stream_;  // null: it has ended
   Handler* handler_ = nullptr;
-  rpc::EventLoop::Timer timer_;  // for the deadline
+  std::unique_ptr<CallPacer> pacer_;  // null unless there are rate limits
+  rpc::EventLoop::Timer timer_;       // for the deadline
   rpc::EventLoop::Timer read_timer_;
   std::deque<std::string> requests_;  // that the method has not read
   bool requests_end_ = false;
@@ -544,7 +560,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
 
 void MethodServer::Incoming::OnHeaders() {
   has_begun_ = true;
-  if (has_malformed_timeout_) {
+  if (fields_.has_malformed_timeout) {
     Finish(rpc::kInternalCode, "malformed grpc-timeout: it is a number and one of HMSmun");
     return;
   }
@@ -553,6 +569,7 @@ void MethodServer::Incoming::OnHeaders() {
     return;
   }
   if (method_->admission.rank == MemoryBudget::kRenewal) connection()->Favor();
+  if (!method_->is_frequent) NoteIfOperator(*caller_, *method_);
   if (method_->serve_stream) {
     Admit<TwoWayCall>();
   } else if (method_->streams) {

@@ -354,6 +354,14 @@ class ApiHandler : public HttpHandler {
     return path.starts_with("/v1/kv") ? HttpWait::kKeys : HttpWait::kNothing;
   }
 
+  RateLimiter* LimiterFor(const HttpRequest& request, HttpWait wait) const override {
+    // A stream may still be open when a limit is set.
+    if (wait != HttpWait::kEvents && !api_->limiter().is_active()) return nullptr;
+    if (request.method != "OPTIONS" && JsonGateway::Owns(request.target))
+      return gateway_.LimiterFor(request);
+    return wait > HttpWait::kQuorum ? &api_->limiter() : nullptr;
+  }
+
   std::optional<HttpRefusal> Check(const HttpRequest& head) const override {
     // Probes ask by whatever name their network has for the node, and learn nothing of its data.
     const std::string_view path = std::string_view(head.target).substr(0, head.target.find('?'));
@@ -503,7 +511,7 @@ StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
   http->api_handler_ = std::make_unique<ApiHandler>(Serves::kAll, options, api, metrics);
   http->api_ =
       std::make_unique<HttpPorts>(LimitsFor(options, memory, connections), http->api_handler_.get(),
-                                  descriptors.http_end, certificates);
+                                  descriptors.http_end, certificates, api->recorder().room());
   RAFTKV_RETURN_IF_ERROR(
       InFlag("--listen-http-urls",
              http->api_->Listen(options.listen_http_urls, /*are_client_ports=*/false)));
@@ -520,7 +528,7 @@ StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
   http->health_handler_ = std::make_unique<ApiHandler>(Serves::kHealthOnly, options, api, metrics);
   http->health_ = std::make_unique<HttpPorts>(
       LimitsFor(options, memory, std::max(connections / 8, kMonitorConnectionsMin)),
-      http->health_handler_.get(), descriptors.monitors_end, certificates);
+      http->health_handler_.get(), descriptors.monitors_end, certificates, api->recorder().room());
   RAFTKV_RETURN_IF_ERROR(
       InFlag("--listen-metrics-urls",
              http->health_->Listen(options.listen_metrics_urls, /*are_client_ports=*/false)));

@@ -11,6 +11,8 @@
 
 namespace raftkv::server {
 
+class RateLimiter;
+
 // Says what an answer may have to wait for. Each kind takes turns by itself, so that no kind holds
 // up the others.
 enum class HttpWait {
@@ -57,6 +59,11 @@ class HttpHandler {
   virtual std::optional<HttpRefusal> Check(const HttpRequest& head) const = 0;
 
   virtual HttpWait WaitsFor(const HttpRequest& request) const = 0;
+
+  // Returns what limits the rate of this request's client, or null if nothing can.
+  virtual RateLimiter* LimiterFor(const HttpRequest& /*request*/, HttpWait /*wait*/) const {
+    return nullptr;
+  }
 
   // Returns header lines to add to every answer to the request, even a refusal. Each ends with
   // "\r\n".

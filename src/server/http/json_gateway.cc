@@ -141,6 +141,11 @@ HttpWait JsonGateway::WaitsFor(const HttpRequest& request) const {
   return is_quick ? HttpWait::kCalls : HttpWait::kKeys;
 }
 
+RateLimiter* JsonGateway::LimiterFor(const HttpRequest& request) const {
+  const Method* const method = Find(PathOf(request));
+  return method == nullptr ? nullptr : method->limiter;
+}
+
 HttpAnswer JsonGateway::Answer(const HttpRequest& request) const {
   const auto refuse = [](int status, const char* message) {
     return JsonAnswer(status, GatewayError(HttpRefusal{status, "", message}));

@@ -38,7 +38,9 @@ Status AskMember(const Dialer& dialer, const std::string& client_url, const char
   if (status.ok()) return Status::Ok();
   const auto& trailers = call.GetServerTrailingMetadata();
   const auto outcome = trailers.find(kOutcomeMeta);
-  const bool known = outcome != trailers.end() && outcome->second != "unknown";
+  const bool known = outcome != trailers.end()
+                         ? outcome->second != "unknown"
+                         : status.error_code() == grpc::StatusCode::UNIMPLEMENTED;
   return {known ? FromGrpcCode(status.error_code()) : Code::kOutcomeUnknown, status.error_message(),
           ReasonOfText(status.error_message())};
 }

@@ -1,9 +1,8 @@
 #include "server/api/monitor/activity_api.h"
 
-#include <fmt/core.h>
-
 #include <algorithm>
 #include <functional>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -39,7 +38,6 @@ ActivityApi::ActivityApi(Parts parts) : parts_(std::move(parts)) {
 void ActivityApi::Recent(raftkvpb::RecentRequest request, const RequestContext& context,
                          Done<raftkvpb::RecentResponse> done) {
   constexpr int kLeasesMax = 1000;
-  constexpr size_t kWaitingMax = 32;
   if (!raftkvpb::RecentRequest::Subject_IsValid(request.subject()))
     return done(InvalidArgument("raftkv: this version does not know that subject"), {});
   if (request.leases_size() > kLeasesMax)
@@ -71,6 +69,7 @@ raftkvpb::RecentResponse ActivityApi::OwnPart(const raftkvpb::RecentRequest& req
     if (parts_.journal != nullptr) parts_.journal->trends().CopyTo(trend);
   } else {
     parts_.recorder->Report(request, &response);
+    for (raftkvpb::ClientLoad& load : *response.mutable_clients()) AddLimits(&load);
   }
   constexpr int64_t kHourMs = 3'600'000;
   const bool knows_earlier = parts_.journal != nullptr && parts_.journal->knows_earlier_requests();
@@ -91,23 +90,18 @@ raftkvpb::RecentResponse ActivityApi::OwnPart(const raftkvpb::RecentRequest& req
   return response;
 }
 
+void ActivityApi::AddLimits(raftkvpb::ClientLoad* load) const {
+  const raftkvpb::ClientName& name = load->client();
+  for (raftkvpb::ClientLimit& limit : parts_.limiter->LimitsOf(
+           {.host = name.address(), .certificate = name.certificate(), .user = name.user()}))
+    *load->add_limits() = std::move(limit);
+}
+
 raftkvpb::RecentResponse ActivityApi::AllParts(raftkvpb::RecentRequest request,
                                                const RequestContext& context) {
   request.set_only_own(true);
-  const MemberSurvey survey = parts_.monitor->SurveyFor(context);
-  std::vector<raftkvpb::RecentResponse> parts(survey.members.size());
-  survey.ForOthers([&](size_t index) {
-    raftkvpb::RecentResponse& part = parts[index];
-    const std::string error = survey.Ask(index, "/raftkvpb.Activity/Recent", request, &part,
-                                         [&part] { return part.header().member_id(); });
-    if (error.empty()) return;
-    part.Clear();
-    const etcdserverpb::Member& member = survey.members[index];
-    raftkvpb::MissingMember* const missing = part.add_missing();
-    missing->set_member(member.name().empty() ? fmt::format("{:x}", member.id())
-                                              : EscapeControls(member.name()));
-    missing->set_error(EscapeControls(error));
-  });
+  auto parts = parts_.monitor->SurveyFor(context).Collect<raftkvpb::RecentResponse>(
+      "/raftkvpb.Activity/Recent", request);
   raftkvpb::RecentResponse all = OwnPart(request);
   for (raftkvpb::RecentResponse& part : parts) {
     part.clear_header();
@@ -119,7 +113,7 @@ raftkvpb::RecentResponse ActivityApi::AllParts(raftkvpb::RecentRequest request,
   SortRows(all.mutable_events(), by_time);
   SortRows(all.mutable_lease_users(), by_time);
   SortRows(all.mutable_clients(), [](const raftkvpb::ClientLoad& row) {
-    return std::pair(-row.calls_per_second(), -row.bytes_per_second());
+    return std::tuple(-row.calls_per_second(), -row.bytes_per_second(), ~row.connections());
   });
   return all;
 }

@@ -11,6 +11,7 @@
 #include "common/worker_pool.h"
 #include "server/activity/activity_recorder.h"
 #include "server/activity/event_journal.h"
+#include "server/activity/rate_limiter.h"
 #include "server/activity/trend_history.h"
 #include "server/api/monitor_api.h"
 #include "server/api/request_path.h"
@@ -27,6 +28,7 @@ class ActivityApi {
     const MonitorApi* monitor = nullptr;
     ActivityRecorder* recorder = nullptr;
     EventJournal* journal = nullptr;  // null: there are no events or plots, and nothing is saved
+    RateLimiter* limiter = nullptr;
   };
   // Keeps the parts, which must outlive this object.
   explicit ActivityApi(Parts parts);
@@ -37,14 +39,26 @@ class ActivityApi {
              Done<raftkvpb::SpaceResponse> done);
   void Locks(raftkvpb::LocksRequest request, const RequestContext& context,
              Done<raftkvpb::LocksResponse> done);
+  // These two are in client_control.cc.
+  void Disconnect(raftkvpb::DisconnectRequest request, const RequestContext& context,
+                  Done<raftkvpb::DisconnectResponse> done);
+  void Limits(raftkvpb::LimitsRequest request, const RequestContext& context,
+              Done<raftkvpb::LimitsResponse> done);
 
   // Takes due samples, and saves slow requests. One thread calls it, several times a second.
   void Step(std::chrono::steady_clock::time_point now);
   void Stop();
 
  private:
+  static constexpr size_t kWaitingMax = 32;
+
   raftkvpb::RecentResponse OwnPart(const raftkvpb::RecentRequest& request);
   raftkvpb::RecentResponse AllParts(raftkvpb::RecentRequest request, const RequestContext& context);
+  void AddLimits(raftkvpb::ClientLoad* load) const;
+  raftkvpb::DisconnectResponse DisconnectHere(const raftkvpb::DisconnectRequest& request,
+                                              const RequestContext& context);
+  void DisconnectAtOthers(raftkvpb::DisconnectRequest request, const RequestContext& context,
+                          raftkvpb::DisconnectResponse* response);
   // Returns whether there were new ones.
   bool SaveSlowRequests();
 

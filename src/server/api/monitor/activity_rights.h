@@ -29,6 +29,10 @@ struct Right<raftkvpb::SpaceRequest> : ByPrefix {};
 template <>
 struct Right<raftkvpb::LocksRequest> : ByPrefix {};
 template <>
+struct Right<raftkvpb::DisconnectRequest> : RootOnly {};
+template <>
+struct Right<raftkvpb::LimitsRequest> : RootOnly {};
+template <>
 struct Right<raftkvpb::RecentRequest> : AnyUser {
   static Status Check(const NonRootUser& /*caller*/, const raftkvpb::RecentRequest& request) {
     const bool is_for_root = request.subject() >= raftkvpb::RecentRequest::EVENTS;

@@ -1,9 +1,12 @@
 #include "server/api/monitor/member_survey.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <chrono>
 #include <thread>
 
+#include "common/formats/terminal.h"
 #include "server/net/member_client.h"
 
 namespace raftkv::server {
@@ -32,11 +35,21 @@ std::string MemberSurvey::Ask(size_t index, const char* method,
   if (!status.ok()) {
     // gRPC's errors are long chains that end with the cause.
     const std::string chain = ": " + status.message();
-    return "no report from " + url + chain.substr(chain.rfind(": "));
+    return "no report from " + url + chain.substr(chain.rfind(": ")) +
+           (status.code() == Code::kUnimplemented ? "; its version is too old for this" : "");
   }
   if (answerer() != members[index].id())
     return "another member answers at " + url + "; check --advertise-client-urls";
   return "";
+}
+
+raftkvpb::MissingMember MemberSurvey::Missing(size_t index, const std::string& error) const {
+  const etcdserverpb::Member& member = members[index];
+  raftkvpb::MissingMember missing;
+  missing.set_member(member.name().empty() ? fmt::format("{:x}", member.id())
+                                           : EscapeControls(member.name()));
+  missing.set_error(EscapeControls(error));
+  return missing;
 }
 
 }  // namespace raftkv::server

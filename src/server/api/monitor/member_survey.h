@@ -9,6 +9,7 @@
 
 #include <google/protobuf/message.h>
 
+#include "activity.pb.h"
 #include "rpc.pb.h"
 #include "server/net/dialer.h"
 
@@ -28,6 +29,24 @@ struct MemberSurvey {
   std::string Ask(size_t index, const char* method, const google::protobuf::Message& request,
                   google::protobuf::Message* response,
                   const std::function<uint64_t()>& answerer) const;
+
+  // Asks all others, and returns a response for each member. This member's is empty. That of one
+  // that has not responded has only an entry in its list `missing`.
+  template <typename Response>
+  std::vector<Response> Collect(const char* method,
+                                const google::protobuf::Message& request) const {
+    std::vector<Response> parts(members.size());
+    ForOthers([&](size_t index) {
+      Response& part = parts[index];
+      const std::string error =
+          Ask(index, method, request, &part, [&part] { return part.header().member_id(); });
+      if (error.empty()) return;
+      part.Clear();
+      *part.add_missing() = Missing(index, error);
+    });
+    return parts;
+  }
+  raftkvpb::MissingMember Missing(size_t index, const std::string& error) const;
 };
 
 }  // namespace raftkv::server

@@ -3,17 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/activity/rate_limiter.h"
+#include "server/http/http_json.h"
+
 namespace raftkv::server {
 
 std::shared_ptr<Exchange> Exchange::Begin(HttpResources* resources, HttpRequest request,
                                           AnswerSink* sink) {
   auto exchange = std::make_shared<Exchange>(resources, std::move(request), sink);
-  exchange->is_admitted_ = resources->Admit(exchange->wait_);
-  if (exchange->is_admitted_) {
-    exchange->AwaitTurn(exchange->wait_);
-  } else {
-    exchange->OnDeadline();
-  }
+  exchange->AwaitRate();
   return exchange;
 }
 
@@ -33,6 +31,29 @@ Exchange::~Exchange() {
   ticket_.reset();  // first, because what follows may give out turns
   if (is_admitted_) resources_->Dismiss(wait_);
   resources_->AddUnsent(-static_cast<ptrdiff_t>(unsent_bytes_));
+}
+
+// A request waits for its rate before it takes a place that other clients need too.
+void Exchange::AwaitRate() {
+  RateLimiter* const limiter = resources_->handler->LimiterFor(*request_, wait_);
+  if (limiter == nullptr) return Enter();
+  pacer_ = limiter->Pace(&resources_->loop, CredentialsOf(*request_));
+  if (!limiter->is_active()) return Enter();
+  const Status status = pacer_->Admit(request_->target.size() + request_->body.size(),
+                                      /*is_stream=*/wait_ == HttpWait::kEvents, std::nullopt);
+  if (!status.ok()) return Send(resources_->Refuse(*request_, RefusalOf(status)));
+  if (!pacer_->Defer([this] { Enter(); })) Enter();
+}
+
+bool Exchange::is_delayed() const { return pacer_ != nullptr && pacer_->is_waiting(); }
+
+void Exchange::Enter() {
+  is_admitted_ = resources_->Admit(wait_);
+  if (is_admitted_) {
+    AwaitTurn(wait_);
+  } else {
+    OnDeadline();
+  }
 }
 
 void Exchange::AwaitTurn(HttpWait wait) {
@@ -94,6 +115,7 @@ void Exchange::Deliver(HttpAnswer piece) {
     return;
   }
   if (!std::exchange(has_head_, true)) piece.head->fields += std::exchange(extra_fields_, {});
+  if (pacer_ != nullptr) pacer_->Charge(piece.body.size());
   if (piece.end != HttpAnswer::End::kMore) stream_.reset();
   // A client that does not read its probes' answers must not keep others from asking.
   if (wait_ <= HttpWait::kQuorum && std::exchange(is_admitted_, false)) resources_->Dismiss(wait_);
@@ -120,6 +142,14 @@ void Exchange::Send(HttpAnswer piece) {
 void Exchange::OnTaken() {
   if (awaits_ != Awaits::kClient) return;
   resources_->AddUnsent(-static_cast<ptrdiff_t>(std::exchange(unsent_bytes_, 0)));
+  // After a heartbeat, the next piece has been asked for already.
+  if (pacer_ == nullptr || sends_heartbeat_ || !pacer_->Defer([this] { AskForMore(); }))
+    return AskForMore();
+  awaits_ = Awaits::kTurn;
+  deadline_.Clear();
+}
+
+void Exchange::AskForMore() {
   if (make_ != nullptr) return AwaitTurn(HttpWait::kPages);
   if (stream_ == nullptr) return;
   AwaitPiece();

@@ -14,6 +14,8 @@
 
 namespace raftkv::server {
 
+class CallPacer;
+
 // Takes the pieces of an answer to the client. Its functions must not call or destroy the exchange
 // before they return.
 class AnswerSink {
@@ -35,6 +37,8 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   ~Exchange();
 
   HttpWait wait() const { return wait_; }
+  // Returns whether the request waits for its client's rate limit, which then bounds its memory.
+  bool is_delayed() const;
   void OnTaken();
   // Passes on a message of a WebSocket.
   void Receive(const std::string& message);
@@ -43,6 +47,9 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   // Says what the deadline is for.
   enum class Awaits { kTurn, kPiece, kClient };
 
+  void AwaitRate();
+  void Enter();
+  void AskForMore();
   void AwaitTurn(HttpWait wait);
   void OnTurn();
   void Open();
@@ -56,6 +63,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   const std::shared_ptr<std::atomic<bool>> client_left_;
   std::shared_ptr<HttpRequest> request_;  // until the answer is being made
   const HttpWait wait_;
+  std::unique_ptr<CallPacer> pacer_;  // null: no rate limit applies
   bool is_admitted_ = false;
   std::string extra_fields_;
   std::shared_ptr<Turns::Ticket> ticket_;

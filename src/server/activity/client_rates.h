@@ -1,0 +1,80 @@
+// Decides how long the calls of clients with a rate limit wait, and which are refused. It has no
+// threads and no clock.
+//
+// A call waits until the earlier ones are paid for, and pays for itself afterwards. So a request of
+// any size passes in time.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/status.h"
+#include "rpc/slot.h"
+#include "rules.pb.h"
+#include "server/snapshot/token_bucket.h"
+#include "store/records/rules.h"
+
+namespace raftkv::server {
+
+// Returns the name by which a rule of this kind knows a client. It is empty if the client has none.
+std::string_view NameByKind(const rpc::ConnectionOwner& client, raftkvpb::ClientLimit::Kind kind);
+// Returns a text such as "the user alice".
+std::string DescribeClient(raftkvpb::ClientLimit::Kind kind, std::string_view name);
+
+// Not thread-safe. A client is subject to the limits on its user, its certificate and its address.
+class ClientRates {
+ public:
+  using Time = TokenBucket::Time;
+  using Duration = std::chrono::nanoseconds;
+  using Limits = std::map<store::Rules::Client, raftkvpb::ClientLimit>;
+
+  static constexpr std::chrono::seconds kWaitMax{10};
+  // What a waiting call takes besides its request.
+  static constexpr uint64_t kCallBytes = 4 << 10;
+
+  struct Arrival {
+    uint64_t request_bytes = 0;
+    bool is_stream = false;
+    Duration patience = Duration::max();      // until its deadline
+    uint64_t waiting_bytes_max = UINT64_MAX;  // the memory for all calls that wait for one limit
+  };
+  struct Turn {
+    Duration wait{0};
+    uint64_t prepaid_bytes = 0;  // for its response
+  };
+
+  // Limits that are unchanged keep their state. Returns whether any has changed.
+  bool SetLimits(const Limits& limits);
+  std::vector<raftkvpb::ClientLimit> LimitsOf(const rpc::ConnectionOwner& client);
+
+  // Counts a call. A refused one costs nothing.
+  StatusOr<Turn> Admit(const rpc::ConnectionOwner& client, const Arrival& call, Time now);
+  // Counts bytes that are sent, and returns how long to wait before sending more on the same call.
+  Duration Charge(const rpc::ConnectionOwner& client, uint64_t bytes, Time now);
+  // Gives back what a call has prepaid, and learns from the size of its response.
+  void Settle(const rpc::ConnectionOwner& client, uint64_t prepaid_bytes, uint64_t response_bytes);
+
+ private:
+  struct Rate {
+    explicit Rate(const raftkvpb::ClientLimit& own_limit);
+    // Returns the memory of the calls that still wait.
+    uint64_t WaitingBytes(Time now);
+
+    raftkvpb::ClientLimit limit;
+    TokenBucket requests;
+    TokenBucket bytes;
+    uint64_t usual_response_bytes = 0;
+    std::multimap<Time, uint64_t> waiting;  // each call's memory, by the end of its wait
+    uint64_t waiting_bytes = 0;
+  };
+
+  std::vector<Rate*> RatesOf(const rpc::ConnectionOwner& client);
+
+  std::map<store::Rules::Client, Rate> rates_;
+};
+
+}  // namespace raftkv::server
