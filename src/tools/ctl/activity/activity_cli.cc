@@ -1,7 +1,9 @@
-// Defines the command line of slow, clients, usage, locks and events.
+// Defines the command line of slow, clients, usage, locks and events, and adds those of
+// client_control.h.
 #include <functional>
 
 #include "common/cli/cli11.h"
+#include "tools/ctl/activity/client_control.h"
 #include "tools/ctl/activity/reports.h"
 
 namespace raftkv::tools::ctl {
@@ -9,7 +11,7 @@ namespace {
 
 class ActivityCommands final : public Subcommands {
  public:
-  explicit ActivityCommands(CLI::App* app) {
+  explicit ActivityCommands(CLI::App* app) : control_(this, app) {
     Add(app, "slow", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
         "List the recent slow requests: who sent them, and where the time went",
         "raftkvctl slow --since 10m",
@@ -75,6 +77,7 @@ class ActivityCommands final : public Subcommands {
   uint32_t depth_ = 3;
   uint32_t top_ = 10;
   EventFilter events_;
+  ClientControl control_;
 };
 
 }  // namespace

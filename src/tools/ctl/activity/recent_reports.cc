@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "tools/ctl/activity/client_control.h"
 #include "tools/ctl/activity/questions.h"
 #include "tools/ctl/activity/report_formats.h"
 #include "tools/ctl/activity/reports.h"
@@ -24,6 +25,9 @@ std::string ClientsText(const raftkvpb::RecentResponse& response) {
   std::vector<std::vector<std::string>> rows = {{"CLIENT", "MEMBER", "CONNS", "WATCHES", "CALLS/S",
                                                  "BYTES/S", "CALLS", "FAILED", "IN", "OUT",
                                                  "PROGRAM"}};
+  const bool has_limits = std::ranges::any_of(
+      response.clients(), [](const auto& each) { return !each.limits().empty(); });
+  if (has_limits) rows.front().emplace_back("LIMIT");
   for (const raftkvpb::ClientLoad& load : response.clients()) {
     const std::string& program = load.client().program();
     rows.push_back({ClientText(load.client()), load.member(), std::to_string(load.connections()),
@@ -32,6 +36,10 @@ std::string ClientsText(const raftkvpb::RecentResponse& response) {
                     std::to_string(load.calls()), std::to_string(load.failed_calls()),
                     HumanBytes(load.request_bytes()), HumanBytes(load.answer_bytes()),
                     program.substr(0, program.find(' '))});
+    if (!has_limits) continue;
+    std::string& limits = rows.back().emplace_back();
+    for (const raftkvpb::ClientLimit& limit : load.limits())
+      limits += (limits.empty() ? "" : "; ") + RatesText(limit);
   }
   return EscapedTable(std::move(rows));
 }

@@ -1,0 +1,157 @@
+"""`raftkvctl limit` slows one client down, on every protocol, and nobody else.
+
+A busy machine makes everything slower, so these tests bound times only from below.
+"""
+
+import contextlib
+import http.client
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import grpc
+import pytest
+from harness import auth, gateway
+from harness.client import error_of
+from harness.gateway import b64
+from harness.lease import Leases
+from harness.sanitizers import patient
+from harness.services import Service
+from harness.tools import asked, raftkvctl
+from harness.wait import wait_until
+from harness.watch import WatchStream
+
+pytestmark = pytest.mark.raftkv_only
+
+OWN = "--address=127.0.0.1"
+AS_ROOT = f"--user=root:{auth.ROOT_PASSWORD}"
+
+
+@pytest.fixture
+def single(make_cluster):
+    return make_cluster(1).start().nodes[0]
+
+
+def limit(node, *flags):
+    return raftkvctl([node], "limit", "set", *flags)
+
+
+def rest(node, method, path, body=None, source="127.0.0.1"):
+    connection = http.client.HTTPConnection("127.0.0.1", node.client_port, patient(20), (source, 0))
+    with contextlib.closing(connection):
+        connection.request(method, path, body)
+        response = connection.getresponse()
+        return response.status, response.read()
+
+
+def put_from_elsewhere(node, key, value):
+    assert rest(node, "PUT", f"/v1/kv/{key}?upsert=true", value, source="127.0.0.2")[0] == 200
+
+
+def delayed(node):
+    return node.metric("raftkv_rate_limit_delayed_total")
+
+
+def test_calls_of_all_protocols_share_one_rate_and_wait_for_it(single):
+    assert "limited to 20 requests/s at each member" in limit(single, OWN, "--requests=20")
+    calls = [lambda: single.client.put(b"k", b"v", timeout_s=30),
+             lambda: gateway.get(single, "/v3/kv/put", {"key": b64(b"k")}),
+             lambda: rest(single, "PUT", "/v1/kv/k?upsert=true", b"v")[0] == 200,
+             lambda: list(Service(single.client, "etcdserverpb.KV").stream("RangeStream", key=b"k"))] * 15
+    start = time.monotonic()
+    with ThreadPoolExecutor(30) as pool:
+        assert all(pool.map(lambda each: each(), calls))
+    assert time.monotonic() - start > 1.9  # the first 21 pass at once
+    assert single.metric("raftkv_rate_limit_refused_total") == 0
+
+
+def test_a_client_far_over_its_rate_is_refused_but_keeps_its_leases(single):
+    leases = Leases(single.client)
+    lease = leases.grant(600).ID
+    limit(single, OWN, "--bytes=1kB")
+    single.client.put(b"large", bytes(1_000_000))  # passes, and takes 1,000 s to pay for
+    code, text = error_of(single.client.put, b"k", b"v")
+    assert code == grpc.StatusCode.RESOURCE_EXHAUSTED
+    assert "the address 127.0.0.1 is limited to 1000 bytes per second" in text
+    for method, path in (("PUT", "/v1/kv/k?upsert=true"), ("GET", "/v1/watch?key=k"), ("POST", "/v3/kv/range")):
+        status, body = rest(single, method, path)
+        assert status == 429 and b"is limited to" in body, path
+    assert single.metric("raftkv_rate_limit_refused_total") == 4
+    assert rest(single, "GET", "/v1/kv/k", source="127.0.0.2")[0] == 404
+
+    assert leases.keep_alive(lease) == 600
+    gateway.get(single, "/v3/lease/revoke", {"ID": lease})
+    assert single.ready() and single.status()
+    limited = {row["client"]["address"]: bool(row["limits"]) for row in asked(single, "clients")["clients"]}
+    assert limited == {"127.0.0.1": True, "127.0.0.2": False}
+    assert "LIMIT" in raftkvctl([single], "clients")
+    raftkvctl([single], "limit", "remove", OWN)
+    single.client.put(b"k", b"v")
+    assert raftkvctl([single], "limit", "list") == "no limits\n"
+    assert "LIMIT" not in raftkvctl([single], "clients")
+
+
+def test_responses_count_and_a_call_does_not_wait_beyond_its_deadline(single):
+    single.client.put(b"k", bytes(1_000_000))
+    limit(single, OWN, "--bytes=100kB")
+    single.client.get(b"k")  # the next call would wait for 9 s
+    assert error_of(single.client.get, b"k", timeout_s=3)[0] == grpc.StatusCode.RESOURCE_EXHAUSTED
+    assert delayed(single) == 0
+
+
+def test_waiting_calls_may_be_cancelled_and_go_on_when_the_limit_is_removed(single):
+    limit(single, OWN, "--bytes=100kB")
+    single.client.put(b"large", bytes(1_000_000))  # the next calls wait for 9 s
+    cancelled, kept = (auth.begin(single.client.channel, "KV/Put", key=key) for key in (b"cancelled", b"kept"))
+    with WatchStream(single.client), socket_of_waiting_request(single):
+        wait_until(lambda: delayed(single) == 4, "all four wait")
+        cancelled.cancel()
+    single.status()  # follows the cancellation on the same connection
+    raftkvctl([single], "limit", "remove", OWN)
+    kept.result(patient(20))
+    assert single.client.get(b"cancelled") is None
+
+
+def socket_of_waiting_request(node):
+    connection = http.client.HTTPConnection("127.0.0.1", node.client_port)
+    connection.request("GET", "/v1/kv/large")
+    return contextlib.closing(connection)
+
+
+def test_watches_that_were_open_before_are_slowed_and_lose_nothing(single):
+    with WatchStream(single.client) as stream, \
+            gateway.Stream(single, "/v3/watch", {"create_request": {"key": b64(b"json")}}) as lines:
+        stream.create(b"grpc")
+        assert lines.result()["created"]
+        limit(single, OWN, "--bytes=200kB")
+        for key, next_events in (("grpc", lambda: stream.events(1)), ("json", lambda: lines.result()["events"])):
+            start = time.monotonic()
+            for value in (bytes(400_000), b"waits for the first"):
+                put_from_elsewhere(single, key, value)
+                assert len(next_events()) == 1
+            assert time.monotonic() - start > 0.9, key
+
+
+def test_a_limit_on_a_user_holds_at_all_members_and_survives_a_restart(make_cluster):
+    cluster = make_cluster(3, bcrypt_cost=4).start()
+    auth.secure(cluster)
+    assert "needs the role root" in raftkvctl(cluster.nodes, f"--user=u:{auth.PASSWORD}", "limit", "list", code=1)
+    raftkvctl(cluster.nodes, AS_ROOT, "limit", "set", "--user=u", "--requests=1e3", "--bytes=100")
+    cluster.stop()
+    cluster.start()
+    assert raftkvctl(cluster.nodes, AS_ROOT, "limit", "list").split()[4:7] == ["user", "u", "1000"]
+    for node in cluster.nodes:
+        root, user = auth.log_in_root(node.client), auth.log_in(node.client)
+        root.get(b"aa")
+        user.put(b"aa", bytes(100_000))
+        assert "the user u is limited to" in error_of(user.put, b"aa", b"v")[1]
+        login = {"Authorization": user.metadata[0][1]}
+        assert gateway.ask(node, "/v3/kv/range", {"key": b64(b"aa")}, login).status == 429
+        root.put(b"aa", b"v")
+
+
+@pytest.mark.parametrize("flags, advice", [
+    (["--requests=5"], "name the client"), ([OWN], "give --requests, --bytes or both"),
+    ([OWN, "--requests=0"], "from 1 up"), ([OWN, "--bytes=fast"], "such as 10MB"),
+    (["--address=db.example", "--requests=5"], "is no IP address")])
+def test_mistakes_are_explained(flags, advice):
+    assert advice in raftkvctl([], "limit", "set", *flags, code=2)
