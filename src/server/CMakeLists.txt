@@ -77,6 +77,7 @@ raftkv_library(raftkv_server
     activity/activity_recorder.cc activity/call_trace.cc activity/client_table.cc activity/event_journal.cc
     activity/key_space.cc activity/lock_list.cc activity/slow_log.cc activity/traffic.cc
     grpc/deferred_sender.cc http/gateway/long_json.cc http/long_text.cc
+    activity/client_rates.cc activity/rate_limiter.cc api/monitor/client_control.cc net/connection_shares.cc
     api/methods.cc api/monitor/activity_api.cc api/monitor/member_survey.cc
     api/quotas/held_writes.cc api/quotas/quota_guard.cc api/quotas/quota_ledger.cc api/quotas/quota_metrics.cc
     api/quotas/quota_state.cc api/quotas/rules_api.cc

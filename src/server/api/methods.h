@@ -24,6 +24,7 @@
 
 namespace raftkv::server {
 
+class RateLimiter;
 class RecentLogins;
 
 // Carries one call of a method. The front end creates it, and Finish ends it.
@@ -147,6 +148,7 @@ struct Method {
   // Health checks or `raftkvctl doctor` need the method, so it is admitted when memory is short.
   bool is_probe = false;
   GatewayPaths gateway_paths = {};
+  RateLimiter* limiter = nullptr;  // null: no limit on a client's rate applies to the method
 };
 
 Admission AdmissionOf(const Method& method, MemoryBudget* budget,

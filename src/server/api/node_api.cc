@@ -8,6 +8,7 @@
 
 #include "server/api/admission/state_growth.h"
 #include "server/api/field_checks.h"
+#include "server/api/monitor/limited_methods.h"
 #include "server/api/stuck_calls.h"
 
 namespace raftkv::server {
@@ -156,10 +157,13 @@ NodeApi::NodeApi(const ServerOptions& options, const MemberIdentity& identity, c
       auth_(&path_, parts.store, parts.logins, parts.readers),
       monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, &admin_,
                 parts.dialer, parts.metrics, parts.complete_report, identity.id}),
-      activity_({options.name, &path_, parts.store, &monitor_, &recorder_, parts.journal}),
+      limiter_(parts.store, memory_, UserFinder(&gate_)),
+      activity_(
+          {options.name, &path_, parts.store, &monitor_, &recorder_, parts.journal, &limiter_}),
       revisions_(&path_, &alarms_, parts.store, identity.history.get()),
       queue_parts_{&path_, &gate_, &methods_, &local_events_, &lock_retries_},
-      methods_(WithMetrics(WithAdmission(MakeMethods(), options, memory_), &calls_)) {}
+      methods_(WithMetrics(
+          WithAdmission(WithRateLimits(MakeMethods(), &limiter_), options, memory_), &calls_)) {}
 
 Status NodeApi::CheckReads(std::chrono::milliseconds patience) const {
   const auto now = ReadLanes::Clock::now();
@@ -288,6 +292,9 @@ Methods NodeApi::MakeMethods() {
             &ActivityApi::Recent),
       Unary("/raftkvpb.Activity/Space", {"raftkv/space"}, kRead, &activity_, &ActivityApi::Space),
       Unary("/raftkvpb.Activity/Locks", {"raftkv/locks"}, kRead, &activity_, &ActivityApi::Locks),
+      Unary("/raftkvpb.Activity/Disconnect", {}, kChange | kProbe | kWhileStuck, &activity_,
+            &ActivityApi::Disconnect),
+      Unary("/raftkvpb.Activity/Limits", {}, kRead, &activity_, &ActivityApi::Limits),
       Unary("/raftkvpb.Revisions/Raise", {}, kChange, &revisions_, &RevisionApi::Raise),
       Unary("/raftkvpb.Revisions/Copy", {}, kChange, &revisions_, &RevisionApi::Copy),
       Unary("/raftkvpb.Revisions/At", {"raftkv/at"}, kRead, &revisions_, &RevisionApi::At),

@@ -75,6 +75,7 @@ class NodeApi {
   RetryQueue& lock_retries() { return lock_retries_; }
   const Methods& methods() const { return methods_; }
   const CallMetrics& calls() const { return calls_; }
+  RateLimiter& limiter() { return limiter_; }
   // Returns the pool that delivers the events of LocalStream calls.
   WorkerPool* local_events() { return &local_events_; }
 
@@ -142,6 +143,7 @@ class NodeApi {
   LeaseApi leases_;
   AuthApi auth_;
   MonitorApi monitor_;
+  RateLimiter limiter_;
   ActivityApi activity_;
   RevisionApi revisions_;
   RetryQueue lock_retries_;

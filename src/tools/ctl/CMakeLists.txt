@@ -21,6 +21,7 @@ raftkv_library(raftkv_ctl
           monitor/backup_findings.cc
           activity/activity_cli.cc activity/bundle.cc activity/locks_report.cc activity/questions.cc
           activity/recent_reports.cc activity/report_formats.cc activity/usage_report.cc
+          activity/client_control.cc activity/connection_findings.cc
           activity/key_hiding.cc undo/selected_keys.cc
           quotas/quota_cli.cc quotas/quota_report.cc monitor/quota_findings.cc
   DEPENDS raftkv_tools_support raftkv_backup raftkv_places raftkv_datadir

@@ -292,6 +292,8 @@ const Expectation kExpectations[] = {
     {"raftkvpb.Activity/Recent", "subject: LOG", kNobody, kDenied, ""},
     {"raftkvpb.Activity/Space", "", kNobody, kDenied, ""},
     {"raftkvpb.Activity/Locks", "", kNobody, kDenied, ""},
+    {"raftkvpb.Activity/Disconnect", "name: 'nobody' only_own: true", kNobody, kDenied, ""},
+    {"raftkvpb.Activity/Limits", "", kNobody, kDenied, ""},
     {"raftkvpb.Revisions/Times", "", kNobody, "", ""},
     {"raftkvpb.Rules/Change", "rule { quota { prefix: 'z' max_keys: 9 } }", kNobody, kDenied, ""},
     {"raftkvpb.Rules/Quotas", "", kNobody, "", ""},

@@ -13,6 +13,7 @@
 #include "common/ids/cluster_history.h"
 #include "common/text.h"
 #include "common/url.h"
+#include "tools/ctl/activity/connection_findings.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/monitor/backup_findings.h"
 #include "tools/ctl/monitor/history_findings.h"
@@ -400,6 +401,8 @@ int PrintDiagnosis(Client* client, const CallResult& fetched,
   if (code != kExitOk) return code;
   std::vector<Finding> findings = Diagnose(overview);
   for (Finding& finding : CheckQuotas(client, overview)) findings.push_back(std::move(finding));
+  for (Finding& finding : CheckConnections(client, overview))
+    findings.push_back(std::move(finding));
   return PrintFindings(findings, output, as_json);
 }
 
