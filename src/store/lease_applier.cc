@@ -8,6 +8,7 @@
 #include "common/check.h"
 #include "common/etcd_errors.h"
 #include "common/mutation.h"
+#include "store/records/lease_owner.h"
 
 namespace raftkv::store {
 
@@ -19,7 +20,7 @@ Status LeaseApplier::Grant(const etcdserverpb::LeaseGrantRequest& request,
   leases_->Store(lease);
   ++applied_->leases;
   ++applied_->leases_granted;
-  events_.push_back({LeaseEvent::Kind::kGranted, lease});
+  events_.push_back({LeaseEvent::Kind::kGranted, lease, LeaseOwnerOf(request)});
   response->mutable_header()->set_revision(writer_->begin_revision());
   response->set_id(lease.id);
   response->set_ttl(lease.ttl_s);

@@ -51,6 +51,7 @@ struct LeaseEvent {
   };
   Kind kind = Kind::kGranted;
   Lease lease = {};
+  uint32_t owner = 0;  // of a grant, as in lease_owner.h; 0: not known
 
   bool operator==(const LeaseEvent&) const = default;
 };
