@@ -48,6 +48,22 @@ class RevisionTimesTest : public testing::Test {
   TestNode node_;
 };
 
+TEST_F(RevisionTimesTest, StampsDateRevisionsWhateverTheWallClocksSay) {
+  const auto made_by = [this](int64_t stamp) {
+    return node_.store().ReadTimes().value()->MadeBy(kBaseMs + stamp).value();
+  };
+  node_.Put("without", "a stamp");
+  node_.Put("without", "a stamp");
+  EXPECT_EQ(made_by(1000), 0);
+  NoteClock(50, 0);
+  PutAt({100, 200, 200});
+  NoteClock(250, 1'000'000'000);
+  PutAt({300});
+  const std::pair<int64_t, int64_t> cases[] = {{49, 0},  {50, 3},  {99, 3},  {100, 4},
+                                               {199, 4}, {200, 6}, {299, 6}, {300, 7}};
+  for (const auto& [stamp, revision] : cases) EXPECT_EQ(made_by(stamp), revision) << stamp;
+}
+
 TEST_F(RevisionTimesTest, AtBetweenAndBeforeChanges) {
   NoteClock(0, 0);
   PutAt({100, 200, 200, 300});

@@ -7,6 +7,7 @@
 #include "common/formats/moment.h"
 #include "store/engine/kv_kinds.h"
 #include "store/files/rocksdb_status.h"
+#include "store/records/calendar_notes.h"
 #include "store/records/mvcc.h"
 #include "store/records/times.h"
 
@@ -31,17 +32,46 @@ StatusOr<std::unique_ptr<RevisionTimes>> RevisionTimes::Open(rocksdb::DB* db,
   return times;
 }
 
-StatusOr<std::optional<RevisionAtTime>> RevisionTimes::FirstTimedFrom(int64_t revision) {
+StatusOr<std::optional<TimedRevisions>> RevisionTimes::FirstStampedFrom(int64_t revision) {
   // Only now, or the search for a missing calendar would pass all removed records behind it.
   it_.SetEnd(std::string(1, kTimeKind + 1));
   it_->Seek(TimesKey(revision));
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it_->status(), "kv: read the times of revisions"));
-  if (!it_->Valid()) return std::optional<RevisionAtTime>();
-  RAFTKV_ASSIGN_OR_RETURN(const TimedRevisions run, DecodeTimesRecord(it_->key().ToStringView(),
-                                                                      it_->value().ToStringView()));
-  const int64_t first = std::max(revision, run.first);
-  return std::optional(RevisionAtTime{first, calendar_.TimeOfRevision(first, run.clock_ms),
-                                      calendar_.IsCorrected(first)});
+  if (!it_->Valid()) return std::optional<TimedRevisions>();
+  RAFTKV_ASSIGN_OR_RETURN(TimedRevisions run, DecodeTimesRecord(it_->key().ToStringView(),
+                                                                it_->value().ToStringView()));
+  run.first = std::max(revision, run.first);
+  return std::optional(run);
+}
+
+StatusOr<std::optional<RevisionAtTime>> RevisionTimes::FirstTimedFrom(int64_t revision) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::optional<TimedRevisions> run, FirstStampedFrom(revision));
+  if (!run) return std::optional<RevisionAtTime>();
+  return std::optional(RevisionAtTime{run->first,
+                                      calendar_.TimeOfRevision(run->first, run->clock_ms),
+                                      calendar_.IsCorrected(run->first)});
+}
+
+StatusOr<int64_t> RevisionTimes::MadeBy(uint64_t clock_ms) {
+  int64_t made = 0;
+  int64_t not_made = applied_.revision + 1;
+  int64_t low = std::max<int64_t>(applied_.compact_revision, 1);
+  for (int64_t high = not_made; low < high;) {
+    const int64_t middle = low + (high - low) / 2;
+    RAFTKV_ASSIGN_OR_RETURN(const std::optional<TimedRevisions> run, FirstStampedFrom(middle));
+    if (run && run->clock_ms <= clock_ms) {
+      made = run->last;
+      low = made + 1;
+    } else {
+      if (run) not_made = run->first;
+      high = middle;
+    }
+  }
+  // Revisions without a stamp are at least as old as the first note that has seen them.
+  for (const AppliedNote& note : NotesOf(calendar_)) {
+    if (note.clock_ms <= clock_ms) made = std::max(made, static_cast<int64_t>(note.revision));
+  }
+  return std::min(made, not_made - 1);
 }
 
 StatusOr<int64_t> RevisionTimes::TimeOf(int64_t revision) {

@@ -9,6 +9,7 @@
 #include "store/engine/engine.h"
 #include "store/records/applied_record.h"
 #include "store/records/calendar.h"
+#include "store/records/times.h"
 #include "store/tables/bounded_iterator.h"
 
 namespace raftkv::store {
@@ -31,6 +32,13 @@ class RevisionTimes {
   // Returns the last revision that was made at or before `time_ms`. Returns kOutOfRange if that one
   // is compacted or can't be told, and kUnavailable if no leader has noted the time yet.
   StatusOr<RevisionAtTime> At(int64_t time_ms);
+
+  // The next two go by the cluster's clock (cluster_clock.h), which no wall clock affects.
+  //
+  // Returns the first revision from `revision` on that has a stamp, as `first`.
+  StatusOr<std::optional<TimedRevisions>> FirstStampedFrom(int64_t revision);
+  // Returns the newest revision that is known to have existed at `clock_ms`, or 0. It may be compacted.
+  StatusOr<int64_t> MadeBy(uint64_t clock_ms);
 
   int64_t revision() const { return applied_.revision; }
 
