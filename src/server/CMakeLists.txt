@@ -25,6 +25,7 @@ raftkv_library(raftkv_replica
           watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc watch/large_revision.cc
           watch/watch_hub.cc watch/watch_hub_catch_up.cc watch/watch_hub_events.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
+          lease/lease_owners.cc lease/overdue_leases.cc
           scan/scan_scheduler.cc
           health/health.cc health/health_judge.cc health/work_trend.cc replica/replica_health.cc replica/replica_holds.cc
   DEPENDS raftkv_datadir)
@@ -37,6 +38,7 @@ raftkv_library(raftkv_jobs
           upkeep/upkeep_plan.cc snapshot/backup.cc snapshot/snapshot_store.cc snapshot/token_bucket.cc
           backup/backup_policy.cc backup/backup_progress.cc backup/continuous_backup_owner.cc backup/backup_troubles.cc backup/continuous_backup.cc
           backup/continuous_backup_jobs.cc backup/seen_series.cc
+          space/change_tally.cc space/growth.cc space/growth_cause.cc space/packing.cc
   DEPENDS raftkv_replica raftkv_backup raftkv_etcd_export raftkv_proto)
 target_compile_options(raftkv_jobs PRIVATE ${RAFTKV_COLD_CODE})
 

@@ -21,6 +21,9 @@ raftkv_test(admission_test
 raftkv_test(health_test
   SOURCES health/health_judge_test.cc health/work_judge_test.cc health/work_meter_test.cc
   DEPENDS raftkv_replica)
+raftkv_test(long_use_test
+  SOURCES lease/fair_expiry_test.cc space/growth_test.cc
+  DEPENDS raftkv_jobs raftkv_start raftkv_store_harness)
 raftkv_test(stderr_relay_test
   SOURCES stderr_relay_test.cc
   DEPENDS raftkv_server)

@@ -18,7 +18,7 @@ raftkv_library(raftkv_ctl
           backup/backup_cli.cc backup/backup_commands.cc backup/backup_source.cc backup/recovery_commands.cc
           member_set.cc
           backup/backup_target.cc member_choice.cc backup/own_series.cc backup/cluster_comparison.cc
-          monitor/backup_findings.cc
+          monitor/backup_findings.cc monitor/space_findings.cc
           activity/activity_cli.cc activity/bundle.cc activity/locks_report.cc activity/questions.cc
           activity/recent_reports.cc activity/report_formats.cc activity/usage_report.cc
           activity/client_control.cc activity/connection_findings.cc
