@@ -9,6 +9,8 @@
 
 #include "common/errors/reason.h"
 #include "common/etcd_errors.h"
+#include "server/lease/lease_owners.h"
+#include "store/records/lease_owner.h"
 
 namespace raftkv::server {
 namespace {
@@ -31,7 +33,10 @@ int64_t LeaseIds::Next(uint64_t wall_ms) {
 }
 
 LeaseApi::LeaseApi(NodeId self, std::chrono::milliseconds election_timeout, const Parts& parts)
-    : ttl_min_s_((election_timeout.count() * 3 + 1999) / 2000), parts_(parts), ids_(self) {
+    : self_(self),
+      ttl_min_s_((election_timeout.count() * 3 + 1999) / 2000),
+      parts_(parts),
+      ids_(self) {
   room_->memory = parts.memory;
 }
 
@@ -48,6 +53,7 @@ void LeaseApi::Grant(etcdserverpb::LeaseGrantRequest request, const RequestConte
     return;
   }
   request.set_ttl(std::max(request.ttl(), ttl_min_s_));
+  store::SetLeaseOwner(LeaseOwnerFor(context.holder(), self_), &request);
   if (request.id() == 0) {
     GrantWithId(std::move(request), context, kIdTries, std::move(done));
   } else {

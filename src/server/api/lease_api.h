@@ -85,6 +85,7 @@ class LeaseApi {
   template <typename Which>
   void EndStreams(Which which, const Status& status);
 
+  const NodeId self_;
   const int64_t ttl_min_s_;
   const Parts parts_;
   LeaseIds ids_;

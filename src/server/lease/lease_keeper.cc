@@ -56,6 +56,7 @@ void LeaseKeeper::Lead(Term term, Time now) {
 void LeaseKeeper::StepDown() {
   term_ = Term();
   quorum_ = Time();
+  KeepOwners();
   leases_.clear();
   free_ = {};
   index_ = {};
@@ -68,6 +69,18 @@ void LeaseKeeper::StepDown() {
   expiry_.reset();
   checkpoint_.reset();
   pace_ = {};
+}
+
+// Moves the owners out of the table. Those of leases that were not loaded yet are lost.
+void LeaseKeeper::KeepOwners() {
+  if (count_ == 0) return;
+  std::vector<std::pair<Index, LeaseOwner>> grants;
+  for (const Entry& entry : leases_) {
+    if (entry.id != 0 && entry.owner != 0) grants.emplace_back(entry.granted, entry.owner);
+  }
+  std::ranges::sort(grants);
+  owners_ = {};
+  for (const auto& [granted, owner] : grants) owners_.Add(granted, owner);
 }
 
 // --- The table --------------------------------------------------------------------------------
@@ -118,6 +131,7 @@ LeaseKeeper::Entry* LeaseKeeper::Add(const store::Lease& lease, Ms deadline) {
   entry.ttl_s = static_cast<uint64_t>(lease.ttl_s);
   entry.checkpointed = lease.remaining_s != 0;
   entry.ending = lease.ending;
+  entry.owner = owners_.Take(lease.granted);
   return &entry;
 }
 
@@ -172,11 +186,11 @@ void LeaseKeeper::Unlink(Entry* entry) {
   entry->slot = 0;
 }
 
-void LeaseKeeper::AddOverdue(Entry* entry) {
+void LeaseKeeper::AddOverdue(Entry* entry, bool has_had_turn) {
   Unlink(entry);
   if (!entry->overdue) ++overdue_count_;
   entry->overdue = true;
-  overdue_.push_back(entry->id);
+  overdue_.Add({entry->owner, entry->ttl_s, entry->deadline / kSlotMs}, entry->id, has_had_turn);
 }
 
 // A renewal does not move its lease on the wheel, so some are looked at too early.
@@ -217,14 +231,27 @@ void LeaseKeeper::Load(const store::Lease& lease, Time now) {
   }
 }
 
+void LeaseKeeper::FollowOwners(const store::LeaseEvent& event) {
+  using enum store::LeaseEvent::Kind;
+  if (event.kind == kGranted && term_.none()) owners_.Add(event.lease.granted, event.owner);
+  if (event.kind == kGone) owners_.Take(event.lease.granted);
+  // A snapshot does not say which leases have ended.
+  if (event.kind == kReplaced) owners_ = {};
+}
+
 void LeaseKeeper::OnEvent(const store::LeaseEvent& event, Time now) {
   const Ms lived = Observe(now);
+  FollowOwners(event);
   if (term_.none()) return;
   const store::Lease& lease = event.lease;
-  Entry* const entry = Look(lease.id, lease.granted);
+  Entry* entry = Look(lease.id, lease.granted);
   switch (event.kind) {
     case store::LeaseEvent::Kind::kGranted:
-      if (entry == nullptr) Schedule(Add(lease, lived + lease.ttl_s * 1000), lived);
+      if (entry == nullptr) {
+        entry = Add(lease, lived + lease.ttl_s * 1000);
+        Schedule(entry, lived);
+      }
+      entry->owner = event.owner;
       return;
     case store::LeaseEvent::Kind::kGone:
       if (entry != nullptr) Remove(entry);
@@ -282,13 +309,15 @@ std::optional<LeaseStanding> LeaseKeeper::Find(int64_t id, Time now) {
 
 std::optional<store::LeaseExpiry> LeaseKeeper::TakeExpiry(Time now) {
   Tick(now);
-  if (expiry_ || overdue_.empty() || now < pace_.next() || !HasQuorum(now)) return std::nullopt;
+  if (expiry_) return std::nullopt;
+  if (overdue_.empty()) pace_.OnIdle();
+  if (now < pace_.next_for_newcomers() || !HasQuorum(now)) return std::nullopt;
+  const bool is_rested = now >= pace_.next();
   store::LeaseExpiry expiry;
   expiry.term = term_;
-  while (!overdue_.empty() && expiry.leases.size() < pace_.size()) {
-    const int64_t id = overdue_.front();
-    overdue_.pop_front();
-    Entry* const entry = Look(id);
+  while ((is_rested ? !overdue_.empty() : overdue_.has_newcomer()) &&
+         expiry.leases.size() < pace_.size()) {
+    Entry* const entry = Look(is_rested ? overdue_.Take() : overdue_.TakeNewcomer());
     if (entry == nullptr || !entry->overdue) continue;
     entry->overdue = false;
     --overdue_count_;
@@ -297,6 +326,7 @@ std::optional<store::LeaseExpiry> LeaseKeeper::TakeExpiry(Time now) {
   }
   if (expiry.leases.empty()) return std::nullopt;
   expiry_ = expiry;
+  pace_.OnProposed(now);
   return expiry;
 }
 
@@ -316,7 +346,7 @@ void LeaseKeeper::OnExpiryEnd(LeaseFate fate, Time now, std::chrono::microsecond
     // refusal says nothing about earlier ones.
     if (fate != LeaseFate::kRefused) entry->in_doubt = fate == LeaseFate::kUnknown;
     entry->condemned = entry->in_doubt;
-    AddOverdue(entry);
+    AddOverdue(entry, /*has_had_turn=*/fate == LeaseFate::kApplied);
   }
 }
 
@@ -368,7 +398,8 @@ bool LeaseKeeper::WantsQuorum(Time now) const {
 
 std::optional<LeaseKeeper::Time> LeaseKeeper::NextCommand() const {
   std::optional<Time> next;
-  if (!overdue_.empty() && !expiry_) next = pace_.next();
+  if (!overdue_.empty() && !expiry_)
+    next = overdue_.has_newcomer() ? pace_.next_for_newcomers() : pace_.next();
   if (checkpoint_) return next;
   if (!clears_.empty()) return Time();
   if (!checkpoints_.empty()) next = std::min(next.value_or(next_checkpoint_), next_checkpoint_);

@@ -15,6 +15,8 @@
 
 #include "common/types.h"
 #include "server/lease/expiry_pace.h"
+#include "server/lease/lease_owners.h"
+#include "server/lease/overdue_leases.h"
 #include "store/records/lease.h"
 
 namespace raftkv::server {
@@ -66,7 +68,7 @@ class LeaseKeeper {
   // everything that happens to them to OnEvent; an event that the loaded lease already reflects does
   // no harm.
   void Lead(Term term, Time now);
-  // Forgets everything.
+  // Forgets everything but whose the leases are.
   void StepDown();
   // Returns the term in which this node keeps the leases, or none.
   Term term() const { return term_; }
@@ -75,6 +77,7 @@ class LeaseKeeper {
   // its last checkpoint. It also gets an election timeout, because a former leader may have renewed
   // it that late.
   void Load(const store::Lease& lease, Time now);
+  // Call it also while this node does not lead, so that it knows the owners of leases once it does.
   void OnEvent(const store::LeaseEvent& event, Time now);
 
   // Reports that a quorum has confirmed this node as leader at the time `asked` or later.
@@ -143,6 +146,7 @@ class LeaseKeeper {
     uint32_t slot = 0;
     Place next = kNone;
     Place previous = kNone;
+    LeaseOwner owner = 0;
   };
 
   Ms Observe(Time now);
@@ -151,13 +155,15 @@ class LeaseKeeper {
   Entry* Add(const store::Lease& lease, Ms deadline);
   void Remove(Entry* entry);
   void GrowIndex();
+  void KeepOwners();
+  void FollowOwners(const store::LeaseEvent& event);
   size_t IndexSlotOf(int64_t id) const;
 
   static Ms TtlMs(const Entry& entry) { return static_cast<Ms>(entry.ttl_s) * 1000; }
   void Schedule(Entry* entry, Ms lived);
   void Unlink(Entry* entry);
   void Visit(uint32_t slot, Ms lived);
-  void AddOverdue(Entry* entry);
+  void AddOverdue(Entry* entry, bool has_had_turn = false);
 
   const LeaseKeeperOptions options_;
   Term term_;
@@ -173,12 +179,13 @@ class LeaseKeeper {
   std::vector<Place> free_;
   std::vector<Place> index_;
   size_t count_ = 0;
+  LeaseOwners owners_;  // of the leases that are not in that table
 
   std::vector<Place> wheel_;  // heads of the slots' lists
   uint32_t visited_ = 0;      // the last slot whose time has come
 
   // The ids of leases whose deadline has passed. Some may have been renewed or revoked since.
-  std::deque<int64_t> overdue_;
+  OverdueLeases overdue_;
   size_t overdue_count_ = 0;
   std::deque<int64_t> checkpoints_;
   std::vector<int64_t> clears_;

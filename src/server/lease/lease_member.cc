@@ -57,11 +57,9 @@ void LeaseMember::OnRole(Term leads_in, NodeId leader) {
 void LeaseMember::OnEvents(const std::vector<store::LeaseEvent>& events) {
   using Kind = store::LeaseEvent::Kind;
   for (const store::LeaseEvent& event : events) {
-    if (event.kind == Kind::kGranted && event.lease.granted <= inherited_to_) {
-      Load(event.lease);
-    } else if (event.kind != Kind::kCheckpointed) {  // checkpoints count from their commit
-      keeper_.OnEvent(event, now_);
-    }
+    if (event.kind == Kind::kGranted && event.lease.granted <= inherited_to_) Load(event.lease);
+    // Checkpoints count from their commit.
+    if (event.kind != Kind::kCheckpointed) keeper_.OnEvent(event, now_);
   }
   try_again_ = true;
 }
