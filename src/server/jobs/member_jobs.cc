@@ -28,7 +28,7 @@ MemberJobs::MemberJobs(const ServerOptions& options, LocalMember* member, Execut
               member, executor, &space_, &upkeep_),
       migration_(options.free_space_reserve_bytes),
       replica_check_(std::chrono::seconds(options.corrupt_check_time_s), member, executor),
-      auto_compactor_(options.auto_compaction, member) {
+      auto_compactor_(options.auto_compaction, member, executor) {
   if (options.max_sessions || options.session_ttl_ms) {
     session_limits_.emplace(options.max_sessions, options.session_ttl_ms, member);
   }

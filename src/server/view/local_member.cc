@@ -22,6 +22,11 @@ bool LocalMember::has_space_alarm() const {
   });
 }
 
+StatusOr<int64_t> LocalMember::RevisionMadeBy(uint64_t clock_ms) const {
+  RAFTKV_ASSIGN_OR_RETURN(const auto times, state()->ReadTimes());
+  return times->MadeBy(clock_ms);
+}
+
 StatusOr<Index> LocalMember::DurableApplied() const {
   RAFTKV_ASSIGN_OR_RETURN(const store::AppliedRecord durable, state()->DurableApplied());
   return durable.position.index;

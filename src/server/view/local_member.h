@@ -73,7 +73,8 @@ class LocalMember {
   virtual bool is_read_only() const { return state()->raised_alarms().corrupt; }
   virtual StatusOr<uint64_t> FreeBytes() const { return engine()->FreeBytes(); }
   virtual uint64_t UnflushedBytes() const { return engine()->MemtableBytes(); }
-  // These four wait for the disk.
+  // These five wait for the disk. The first is as store::RevisionTimes::MadeBy.
+  virtual StatusOr<int64_t> RevisionMadeBy(uint64_t clock_ms) const;
   virtual StatusOr<Index> DurableApplied() const;
   virtual Status FlushState() { return engine()->FlushKv(); }
   virtual Status FlushLog() { return engine()->FlushLog(); }

@@ -32,8 +32,14 @@ struct FakeMember : LocalMember {
   store::AppliedRecord applied() const override {
     store::AppliedRecord record;
     record.position.index = applied_index;
+    record.position.term = applied_term.none() ? leading_term : applied_term;
+    record.time_ms = applied_ms;
     record.revision = static_cast<int64_t>(applied_revision);
     return record;
+  }
+
+  StatusOr<int64_t> RevisionMadeBy(uint64_t clock_ms) const override {
+    return on_made_by(clock_ms);
   }
 
   void Propose(store::CommandType type, const std::string& body, Term only_in, Done done) override {
@@ -83,6 +89,8 @@ struct FakeMember : LocalMember {
   Term leading_term{5};
   MemberProgress threads;
   Index applied_index;
+  Term applied_term;  // none: that in which it leads
+  uint64_t applied_ms = 0;
   uint64_t applied_revision = 2;
   uint64_t bytes = 0;  // applied since the start
   uint64_t free = 5000;
@@ -91,6 +99,7 @@ struct FakeMember : LocalMember {
   bool is_corrupt = false;
   std::function<void(store::CommandType, const std::string& body, Done)> on_propose;
   std::function<void(NodeId, const peer::v1::Notes&)> on_notes;
+  std::function<StatusOr<int64_t>(uint64_t clock_ms)> on_made_by;
   std::function<StatusOr<HashKvAnswer>()> on_hash_state;
   std::function<StatusOr<HashKvAnswer>(NodeId, uint64_t revision)> on_ask_hash;
 };
@@ -102,8 +111,8 @@ struct FakeExecutor final : Executor {
   void RunInBackground(std::function<void()> work) override {
     background.push_back(std::move(work));
   }
+  void RunSoon(std::function<void()> work) override { work(); }
 
-  void RunSoon(std::function<void()>) override { FAIL() << "unexpected RunSoon"; }
   void Notify() override { FAIL() << "unexpected Notify"; }
   std::unique_ptr<Lane> NewLane(const char*) override {
     CheckFailed(__FILE__, __LINE__, "NewLane()", "a fake executor has no threads");
