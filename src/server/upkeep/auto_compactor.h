@@ -6,53 +6,65 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <optional>
 
 #include "common/status.h"
 #include "server/config/options.h"
+#include "server/view/executor.h"
 #include "server/view/local_member.h"
 
 namespace raftkv::server {
 
-// Decides when to compact, and up to which revision. Followers record the time of revisions too, so
-// that a new leader can go on compacting at once. These records are lost in a restart. So with a
-// retention of a day, a node compacts only after it has run for a day.
+// Decides when to compact, and up to which revision. The first compaction after a start is due as soon
+// as the node leads.
+//
+// A revision's age is measured from its stored stamp, on the cluster's clock. That clock survives
+// restarts and elections, and never runs faster than real time. The time of day is not used, because
+// a clock that is wrong after a restart looks just like a long stop, and would cost all history.
 class AutoCompactor {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // The time between compactions if a period is kept. A shorter period is itself the interval.
-  static constexpr auto kPeriodicEvery = std::chrono::hours(1);
-  // The time between compactions if a number of revisions is kept.
-  static constexpr auto kRevisionsEvery = std::chrono::minutes(5);
+  // Returns the time between compactions: an hour or a shorter period, or five minutes if a number
+  // of revisions is kept.
+  static std::chrono::milliseconds IntervalFor(const AutoCompaction& keep);
 
   // Creates a compactor, which does nothing if `keep` has neither limit. Destroy it only when no
   // compaction is running.
-  AutoCompactor(const AutoCompaction& keep, LocalMember* member);
+  AutoCompactor(const AutoCompaction& keep, LocalMember* member, Executor* executor);
 
   // Starts a compaction if one is due at `now`. Call it often, and always on the same thread.
   void Step(Clock::time_point now);
 
  private:
   // The revision of an empty store.
-  static constexpr uint64_t kFirstRevision = 1;
+  static constexpr int64_t kFirstRevision = 1;
 
   struct Moment {
     Clock::time_point time;
-    uint64_t revision;
+    int64_t revision;
   };
 
-  uint64_t Target(Clock::time_point now);
-  void Compact(uint64_t revision);
+  void NoteMoment(Clock::time_point now, int64_t revision);
+  int64_t TargetFromMemory(Clock::time_point now, int64_t revision) const;
+  void SaveClock(Clock::time_point now, uint64_t unsaved_ms);
+  void CompactByStamps(uint64_t clock_ms, int64_t at_least);
+  void Compact(int64_t revision);
 
   const AutoCompaction keep_;
   LocalMember* const member_;
+  Executor* const executor_;
   const std::chrono::milliseconds every_;         // between two compactions
-  const std::chrono::milliseconds notice_every_;  // between two records, and before a retry
+  const std::chrono::milliseconds notice_every_;  // between two moments, and before a retry
 
-  Clock::time_point next_look_{};
+  std::optional<Clock::time_point> began_;
   Clock::time_point next_compaction_{};
-  std::deque<Moment> moments_;           // the first is the newest that need not be kept
-  uint64_t compacted_ = kFirstRevision;  // the revision of the last compaction
+  Clock::time_point next_save_{};
+  // These date the revisions that have no stamp, such as those that a migration copies. The first is
+  // the newest that need not be kept.
+  std::deque<Moment> moments_;
+  Clock::time_point tried_{};
+  std::atomic<int64_t> compacted_{kFirstRevision};  // the revision of the last compaction
   std::atomic<bool> busy_{false};
   std::atomic<bool> has_failed_{false};
 };
