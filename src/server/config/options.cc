@@ -470,6 +470,8 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
   parsed.warnings = settings.warnings;
   Status status = Apply(settings, flags, &app);
   if (status.ok()) status = CheckEtcdFlags(settings, &parsed.notes);
+  if (const Setting* const quota = settings.Find("quota-backend-bytes"))
+    parsed.options.ignored_quota_bytes = ParseSize(quota->value).value_or(0);
   if (status.ok() && app.count("--corrupt-check-time") > 0 &&
       app.count("--corrupt-check-time-s") > 0) {
     status = InvalidArgument(

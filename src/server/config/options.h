@@ -141,6 +141,7 @@ struct ServerOptions {
   // "etcd" or "raftkv": the format of backups for clients that don't ask for one.
   std::string snapshot_format = "etcd";
   AutoCompaction auto_compaction;
+  uint64_t ignored_quota_bytes = 0;  // --quota-backend-bytes, which only `doctor` uses
   BackupOptions backup;
   bool restores_if_empty = false;
   std::string restore_history;
