@@ -156,7 +156,8 @@ NodeApi::NodeApi(const ServerOptions& options, const MemberIdentity& identity, c
                parts.readers, &recorder_, memory_}),
       auth_(&path_, parts.store, parts.logins, parts.readers),
       monitor_({&gate_, &cluster_, &maintenance_, parts.store, parts.raft_loop, &admin_,
-                parts.dialer, parts.metrics, parts.complete_report, identity.id}),
+                parts.dialer, parts.metrics, parts.complete_report, identity.id, parts.engine,
+                &path_}),
       limiter_(parts.store, memory_, UserFinder(&gate_)),
       activity_(
           {options.name, &path_, parts.store, &monitor_, &recorder_, parts.journal, &limiter_}),
@@ -288,6 +289,7 @@ Methods NodeApi::MakeMethods() {
             &monitor_, &MonitorApi::Overview),
       Unary("/raftkvpb.Monitor/Log", {"raftkv/log"}, kRead | kProbe | kWhileStuck, &monitor_,
             &MonitorApi::Log),
+      Unary("/raftkvpb.Monitor/Growth", {"raftkv/growth"}, kRead, &monitor_, &MonitorApi::Growth),
       Unary("/raftkvpb.Activity/Recent", {"raftkv/recent"}, kRead | kWhileStuck, &activity_,
             &ActivityApi::Recent),
       Unary("/raftkvpb.Activity/Space", {"raftkv/space"}, kRead, &activity_, &ActivityApi::Space),

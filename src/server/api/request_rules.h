@@ -13,6 +13,7 @@
 #include "server/api/gate_notes.h"
 #include "server/api/limit_answer.h"
 #include "server/api/monitor/activity_rights.h"
+#include "server/api/monitor/growth_rights.h"
 #include "server/api/quotas/rules_rights.h"
 #include "server/api/request_context.h"
 #include "store/kv_store.h"

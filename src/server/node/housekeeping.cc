@@ -52,6 +52,7 @@ MemberJobs::Setup Housekeeping::SetupForJobs(backup::Place* backup_place,
   };
   setup.other_short_jobs = [this](Executor::Time now) {
     memory_.Step(now);
+    compactions_.Step(now, member_->state()->compact_revision());
     member_->lanes().EndAbandonedScans();
     api_->quotas().Step();
     RemoveBrokenBackups(now);
@@ -79,6 +80,14 @@ void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
   report->set_history(EncodeClusterHistory(identity_.history->Get()));
   for (const auto& [flag, value] : shared_settings_)
     (*report->mutable_settings())[flag] = AsProtoText(value);
+  report->set_quota_backend_bytes(options_.ignored_quota_bytes);
+  const AutoCompaction& keep = options_.auto_compaction;
+  raftkvpb::Compaction* const compaction = report->mutable_compaction();
+  compaction->set_kept_ms(static_cast<int64_t>(keep.period_ms));
+  compaction->set_kept_revisions(static_cast<int64_t>(keep.revisions));
+  if (keep.period_ms != 0 || keep.revisions != 0)
+    compaction->set_interval_ms(AutoCompactor::IntervalFor(keep).count());
+  compaction->set_seen_interval_ms(compactions_.Interval(executor_.Now()).count());
   if (const auto location = backup::S3LocationOf(options_.backup.to)) {
     raftkvpb::BackupBucket* const s3 = report->mutable_backup_s3();
     s3->set_bucket(location->bucket);

@@ -9,6 +9,7 @@
 #include "server/node/memory_keeper.h"
 #include "server/node/thread_executor.h"
 #include "server/snapshot/backup_transfers.h"
+#include "server/space/compaction_rhythm.h"
 #include "server/upkeep/token_use_sync.h"
 
 namespace raftkv::server {
@@ -52,6 +53,7 @@ class Housekeeping {
   BackupTransfers backups_;
   TokenUseSync token_use_sync_;
   MemoryKeeper memory_;
+  CompactionRhythm compactions_;
   ThreadedMemberView view_;
   ThreadExecutor executor_;
   MemberJobs jobs_;  // last, because its threads use the others

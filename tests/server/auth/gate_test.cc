@@ -282,6 +282,7 @@ const Expectation kExpectations[] = {
     {"raftkvpb.Monitor/Report", "", kNobody, "", ""},
     {"raftkvpb.Monitor/Overview", "", kNobody, "", ""},
     {"raftkvpb.Monitor/Log", "", kNobody, kDenied, ""},
+    {"raftkvpb.Monitor/Growth", "", kNobody, "", ""},
     {"raftkvpb.Revisions/Raise", "above: -1", kNobody, kDenied,
      "raftkv: the revision can't be raised above -1"},
     {"raftkvpb.Revisions/Copy", "leases {}", kNobody, kDenied,

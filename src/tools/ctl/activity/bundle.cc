@@ -18,7 +18,8 @@ namespace raftkv::tools::ctl {
 namespace {
 
 // A bundle is made on bad days, so it takes what it can get, and lists the rest in "left_out".
-nlohmann::ordered_json CollectBundle(Client* client, const raftkvpb::OverviewResponse& overview) {
+nlohmann::ordered_json CollectBundle(Client* client, const raftkvpb::OverviewResponse& overview,
+                                     const std::vector<Finding>& diagnosis) {
   using Request = raftkvpb::RecentRequest;
   struct Part {
     const char* name;
@@ -26,7 +27,7 @@ nlohmann::ordered_json CollectBundle(Client* client, const raftkvpb::OverviewRes
     const char* list = name;
   };
   std::ostringstream findings;
-  PrintFindings(Diagnose(overview), {nullptr, &findings, &findings}, /*as_json=*/true);
+  PrintFindings(diagnosis, {nullptr, &findings, &findings}, /*as_json=*/true);
   nlohmann::ordered_json bundle = {{"time", FormatMomentInUtc(NowMs())},
                                    {"left_out", nullptr},
                                    {"findings", nlohmann::ordered_json::parse(findings.str())},
@@ -68,13 +69,14 @@ int RunDoctorWithBundle(Client* client, const Output& output, bool as_json, cons
   if (path.empty()) return UsageError(output, "--bundle needs the name of a file");
   raftkvpb::OverviewResponse overview;
   const CallResult fetched = FetchOverview(client, &overview);
-  const int code = PrintDiagnosis(client, fetched, overview, output, as_json);
+  std::vector<Finding> findings;
+  const int code = PrintDiagnosis(client, fetched, overview, output, as_json, &findings);
   if (fetched.verdict != Verdict::kDone) {
     return Fail(output, "doctor",
                 "no bundle was written; 'raftkv-dump events DATA-DIR' needs no running cluster");
   }
   const Status written = WriteOutputFile(path, [&](NewFile* file) {
-    nlohmann::ordered_json bundle = CollectBundle(client, overview);
+    nlohmann::ordered_json bundle = CollectBundle(client, overview, findings);
     if (!names_keys) HideKeyNames(&bundle);
     for (const auto& lack : bundle["left_out"])
       *output.err << "the bundle lacks " << lack.get<std::string>() << "\n";
