@@ -50,6 +50,14 @@ def test_bad_values_are_refused(values, words):
     assert done.returncode != 0 and words in done.stderr, done.stderr
 
 
+@pytest.mark.parametrize("retention, warns", [(None, True), (0, True), ("0s", True), ("12h", False), (1000, False)])
+def test_the_notes_warn_if_nothing_compacts(retention, warns):
+    values = [] if retention is None else [f"--set=flags.auto-compaction-retention={retention}"]
+    done = helm("install", "kv", CHART, "--dry-run=client", *values)
+    assert done.returncode == 0, done.stderr
+    assert ("Nothing compacts the history" in done.stdout) == warns
+
+
 def test_the_chart_has_the_version_of_the_programs():
     version = subprocess.run([BIN_DIR / "raftkvd", "--version"], capture_output=True, text=True).stdout.split()[1]
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
