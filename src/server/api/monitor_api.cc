@@ -5,6 +5,7 @@
 
 #include "server/config/options.h"
 #include "server/process/logging.h"
+#include "server/space/growth.h"
 
 namespace raftkv::server {
 namespace {
@@ -149,6 +150,19 @@ void MonitorApi::Log(raftkvpb::LogRequest /*request*/, const RequestContext& /*c
     }
     done(Status::Ok(), std::move(response));
   });
+}
+
+void MonitorApi::Growth(raftkvpb::GrowthRequest /*request*/, const RequestContext& context,
+                        Done<raftkvpb::GrowthResponse> done) {
+  const auto scan = [this](const store::MayGoOn& may_go_on) -> StatusOr<raftkvpb::GrowthResponse> {
+    const store::ClusterClock clock = parts_.raft_loop->status().clock;
+    if (!clock.known()) return raftkvpb::GrowthResponse();
+    return MeasureGrowth(parts_.engine, *parts_.store, clock.Read(std::chrono::steady_clock::now()),
+                         may_go_on);
+  };
+  parts_.path->Read<raftkvpb::GrowthResponse>(
+      /*serializable=*/true,
+      {.scan = scan, .origin = ReadOrigin::Of(context), .done = std::move(done)});
 }
 
 }  // namespace raftkv::server

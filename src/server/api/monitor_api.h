@@ -14,6 +14,7 @@
 #include "server/api/gate.h"
 #include "server/api/maintenance_api.h"
 #include "server/api/monitor/member_survey.h"
+#include "server/api/request_path.h"
 #include "server/net/dialer.h"
 
 namespace raftkv::server {
@@ -37,6 +38,8 @@ class MonitorApi {
     CollectMetrics metrics;          // empty: reports have no metrics
     CompleteReport complete_report;  // may be empty
     NodeId self;
+    store::Engine* engine = nullptr;
+    RequestPath* path = nullptr;
   };
   // Keeps the parts, which must outlive this object.
   explicit MonitorApi(Parts parts) : parts_(std::move(parts)) {}
@@ -49,6 +52,8 @@ class MonitorApi {
                 Done<raftkvpb::OverviewResponse> done);
   void Log(raftkvpb::LogRequest request, const RequestContext& context,
            Done<raftkvpb::LogResponse> done);
+  void Growth(raftkvpb::GrowthRequest request, const RequestContext& context,
+              Done<raftkvpb::GrowthResponse> done);
 
   // Returns a report with only the time and the metrics. May wait for the disk.
   raftkvpb::ReportResponse OwnFigures() const;

@@ -48,8 +48,9 @@ class MonitorTest : public testing::Test {
 
   std::string Trouble() const {
     std::string text;
-    for (const Finding& finding : Diagnose(cluster_)) {
-      if (finding.level == Finding::Level::kOk) continue;
+    for (const Finding& finding : Diagnose(cluster_, raftkvpb::GrowthResponse())) {
+      if (finding.level == Finding::Level::kOk || finding.level == Finding::Level::kUnknown)
+        continue;
       EXPECT_NE(finding.advice, "");
       text += (finding.level == Finding::Level::kProblem ? "problem: " : "") + finding.fact + "\n";
     }
@@ -80,6 +81,8 @@ TEST_F(MonitorTest, DoctorWarnsOfLongHistoryThatWasNeverCompacted) {
   Report(1).mutable_status()->mutable_header()->set_revision(2'000'000);
   EXPECT_EQ(Trouble(), "none of 2000000 revisions was ever compacted\n");
   Metric(1, "raftkv_compact_revision") = 5;
+  EXPECT_THAT(Trouble(), HasSubstr("nothing is seen to compact the history regularly"));
+  Metric(1, "raftkv_compact_revision") = 1'999'000;
   EXPECT_EQ(Trouble(), "");
 }
 

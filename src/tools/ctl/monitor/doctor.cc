@@ -19,6 +19,7 @@
 #include "tools/ctl/monitor/history_findings.h"
 #include "tools/ctl/monitor/overview.h"
 #include "tools/ctl/monitor/quota_findings.h"
+#include "tools/ctl/monitor/space_findings.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
@@ -35,7 +36,8 @@ bool WaitsAfterRollback(const MemberOverview& member) {
 // Runs the checks on one overview.
 class Examination {
  public:
-  explicit Examination(const raftkvpb::OverviewResponse& overview) : overview_(overview) {}
+  Examination(const raftkvpb::OverviewResponse& overview, const Growth& growth)
+      : overview_(overview), growth_(growth) {}
 
   std::vector<Finding> Run() && {
     Check("members", "all members answer", &Examination::Members);
@@ -48,13 +50,15 @@ class Examination {
     std::ranges::move(CheckHistories(overview_), std::back_inserter(findings_));
     Check("old members", "no member of a former cluster is seen running", &Examination::Former);
     std::ranges::move(CheckBackup(overview_), std::back_inserter(findings_));
-    Check("history", "history is compacted, or short", &Examination::History);
+    findings_.push_back(CheckCompaction(overview_, growth_));
     Check("versions", "the members run the same version", &Examination::Versions);
     Check("replication", "the members are up to date", &Examination::Replication);
     Check("clock", "the clocks agree within a second", &Examination::Clocks);
     Check("disk sync", "99% of the syncs took less than 25 ms, or there were too few to tell",
           &Examination::Syncs);
     Check("disk space", "there is room for the data to double", &Examination::Space);
+    findings_.push_back(CheckForecast(overview_, growth_));
+    std::ranges::move(CheckIgnoredQuota(overview_), std::back_inserter(findings_));
     Check("limits", "there are enough file descriptors", &Examination::Limits);
     Check("certificates", "no member's certificate expires within 30 days",
           &Examination::Certificates);
@@ -174,15 +178,6 @@ class Examination {
                         NameOf(member), running),
             "They can form a second cluster and take writes. Keep clients away from one side. "
             "The check 'identity' names both, and says how to keep either.");
-  }
-
-  void History(const MemberOverview& member) {
-    constexpr double kRevisionsMax = 1'000'000;
-    const auto revision = static_cast<double>(member.report().status().header().revision());
-    const bool was_compacted = MetricOf(member, "raftkv_compact_revision") > 0;
-    if (!Leads(member) || was_compacted || revision < kRevisionsMax) return;
-    Warning(fmt::format("none of {:.0f} revisions was ever compacted", revision),
-            "Old versions take ever more space. Set --auto-compaction-retention.");
   }
 
   void Versions() {
@@ -356,6 +351,7 @@ class Examination {
   }
 
   const raftkvpb::OverviewResponse& overview_;
+  const Growth& growth_;
   std::string check_;
   std::vector<Finding> findings_;
 };
@@ -378,18 +374,20 @@ std::string IndentedLines(const std::string& text) {
 
 }  // namespace
 
-std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview) {
-  return Examination(overview).Run();
+std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview, const Growth& growth) {
+  return Examination(overview, growth).Run();
 }
 
 int RunDoctor(Client* client, const Output& output, bool as_json) {
   raftkvpb::OverviewResponse overview;
   const CallResult fetched = FetchOverview(client, &overview);
-  return PrintDiagnosis(client, fetched, overview, output, as_json);
+  std::vector<Finding> findings;
+  return PrintDiagnosis(client, fetched, overview, output, as_json, &findings);
 }
 
 int PrintDiagnosis(Client* client, const CallResult& fetched,
-                   const raftkvpb::OverviewResponse& overview, const Output& output, bool as_json) {
+                   const raftkvpb::OverviewResponse& overview, const Output& output, bool as_json,
+                   std::vector<Finding>* findings) {
   if (fetched.lacks_majority) {
     return PrintFindings({{Finding::Level::kProblem, "quorum",
                            "there is no leader: the majority is missing. Logins need one, so "
@@ -399,11 +397,11 @@ int PrintDiagnosis(Client* client, const CallResult& fetched,
   }
   const int code = Report(fetched, "doctor", output);
   if (code != kExitOk) return code;
-  std::vector<Finding> findings = Diagnose(overview);
-  for (Finding& finding : CheckQuotas(client, overview)) findings.push_back(std::move(finding));
+  *findings = Diagnose(overview, FetchGrowth(client, overview));
+  for (Finding& finding : CheckQuotas(client, overview)) findings->push_back(std::move(finding));
   for (Finding& finding : CheckConnections(client, overview))
-    findings.push_back(std::move(finding));
-  return PrintFindings(findings, output, as_json);
+    findings->push_back(std::move(finding));
+  return PrintFindings(*findings, output, as_json);
 }
 
 int PrintFindings(const std::vector<Finding>& findings, const Output& output, bool as_json) {
@@ -411,12 +409,15 @@ int PrintFindings(const std::vector<Finding>& findings, const Output& output, bo
   nlohmann::ordered_json list;
   std::string text;
   for (const Finding& finding : findings) {
-    constexpr const char* kLevels[] = {"ok", "warning", "problem"};
+    constexpr const char* kLevels[] = {"ok", "warning", "problem", "unknown"};
     const char* level = kLevels[static_cast<int>(finding.level)];
-    list.push_back({{"level", level},
+    // Programs know only three levels, and some take any but "ok" for a failure.
+    const bool is_known = finding.level != Finding::Level::kUnknown;
+    list.push_back({{"level", is_known ? level : "ok"},
                     {"check", finding.check},
                     {"fact", finding.fact},
                     {"advice", finding.advice}});
+    if (!is_known) list.back()["unknown"] = true;
     text += fmt::format("{:<8} {:<13} {}\n{}", level, finding.check, finding.fact,
                         IndentedLines(finding.advice));
     if (finding.level == Finding::Level::kProblem) code = kExitFailed;

@@ -5,13 +5,14 @@
 #include <string>
 #include <vector>
 
+#include "common/status.h"
 #include "monitor.pb.h"
 #include "tools/ctl/commands.h"
 
 namespace raftkv::tools::ctl {
 
 struct Finding {
-  enum class Level { kOk, kWarning, kProblem };
+  enum class Level { kOk, kWarning, kProblem, kUnknown };
 
   Level level = Level::kOk;
   std::string check;  // such as "quorum" or "clock"
@@ -19,8 +20,11 @@ struct Finding {
   std::string advice;  // why it matters and what to do; may be empty
 };
 
+// Holds how fast the data grows, or why that is not known.
+using Growth = StatusOr<raftkvpb::GrowthResponse>;
+
 // Returns at least one finding for each check.
-std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview);
+std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview, const Growth& growth);
 
 // Prints findings. Returns kExitFailed if one is a problem.
 int PrintFindings(const std::vector<Finding>& findings, const Output& output, bool as_json);
@@ -28,8 +32,9 @@ int PrintFindings(const std::vector<Finding>& findings, const Output& output, bo
 // Examines the cluster and prints the findings. Returns kExitFailed if one is a problem, or if no
 // endpoint answers.
 int RunDoctor(Client* client, const Output& output, bool as_json);
-// Does the same with what FetchOverview has returned.
+// Does the same with what FetchOverview has returned, and adds the findings to `findings`.
 int PrintDiagnosis(Client* client, const CallResult& fetched,
-                   const raftkvpb::OverviewResponse& overview, const Output& output, bool as_json);
+                   const raftkvpb::OverviewResponse& overview, const Output& output, bool as_json,
+                   std::vector<Finding>* findings);
 
 }  // namespace raftkv::tools::ctl
