@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/log.h"
+#include "common/machine/memory_hold.h"
 #include "rpc/connect.h"
 
 namespace raftkv::rpc {
@@ -99,16 +100,18 @@ class Server::Client final : public EventLoop::Socket {
   void CountBuffered() {
     const size_t before = std::exchange(buffered_bytes_, connection_.buffered_bytes());
     server_->CountBuffered(before, buffered_bytes_);
+    buffers_.Resize(buffered_bytes_);
   }
 
   bool HasRoomFor(size_t bytes) {
     MemoryBudget& memory = *server_->group_->memory;
     if (!memory.is_limited()) return true;
+    if (caller_ != nullptr) buffers_.SetHolder(caller_->holder);
     CountBuffered();
     // Half, because a message is copied when it is decoded, and its buffer grows ahead of it.
     const uint64_t wanted = memory.used(MemoryBudget::kConnections) + bytes;
-    const bool fits =
-        wanted <= memory.RoomFor(MemoryBudget::kConnections) / 2 || wanted <= memory.SpareBytes();
+    const bool fits = wanted <= memory.RoomFor(MemoryBudget::kConnections) / 2 ||
+                      wanted <= memory.SpareBytes() || buffers_.GrowFromReserve(bytes);
     if (!fits) memory.CountRefusal(MemoryBudget::kConnections);
     return fits;
   }
@@ -153,6 +156,7 @@ class Server::Client final : public EventLoop::Socket {
   EventLoop::Timer begin_timer_;
   uint32_t events_ = EPOLLIN;
   size_t buffered_bytes_ = 0;  // as the server has counted them
+  MemoryHold buffers_{server_->group_->memory, MemoryBudget::kConnections};
   bool is_to_flush_ = false;
   std::shared_ptr<const Caller> caller_;
   Connection connection_;  // last: its calls use the rest
@@ -214,7 +218,6 @@ void Server::CountBuffered(size_t before, size_t after) {
   if (before == after) return;
   buffered_bytes_ += after - before;
   group_->buffered_bytes.fetch_add(after - before, std::memory_order_relaxed);
-  group_->memory->Add(MemoryBudget::kConnections, static_cast<int64_t>(after - before));
 }
 
 // Only a server that has more than its part acts, so that no modest client pays for another loop's.

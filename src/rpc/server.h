@@ -13,6 +13,7 @@
 #include <unordered_set>
 
 #include "common/machine/memory_budget.h"
+#include "common/shares/holder.h"
 #include "rpc/byte_stream.h"
 #include "rpc/connection.h"
 #include "rpc/event_loop.h"
@@ -31,6 +32,8 @@ struct Caller {
   std::shared_ptr<Slot> slot;  // may be null
   // What the service keeps about this client. Only the loop's thread may use it.
   mutable std::shared_ptr<void> service_state;
+  // Whose share of the memory its buffers use. The service sets it, on the loop's thread.
+  mutable Holder holder;
 };
 
 // Holds what the servers of one port share, each of which has its own loop.

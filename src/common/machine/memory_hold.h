@@ -16,8 +16,11 @@ class MemoryHold {
   MemoryHold(const MemoryHold&) = delete;
   MemoryHold& operator=(const MemoryHold&) = delete;
 
-  // Says whose share this is, so that it may use the budget's reserve. Call it before holding anything.
-  void SetHolder(Holder holder) { holder_ = holder; }
+  // Says whose share this is, so that it may use the budget's reserve. It has no effect while memory is
+  // attributed to an earlier holder.
+  void SetHolder(Holder holder) {
+    if (from_reserve_ + attributed_ == 0) holder_ = holder;
+  }
 
   // Holds `bytes` in all, whether or not they fit.
   void Resize(uint64_t bytes) {
@@ -31,13 +34,17 @@ class MemoryHold {
       Resize(bytes);
     } else if (budget_->TryTake(use_, bytes - bytes_, rank)) {
       SetBytes(bytes);
-    } else if (holder_.client != 0 && budget_->TakeReserve(holder_, bytes - bytes_)) {
-      from_reserve_ += bytes - bytes_;
-      Resize(bytes);
-    } else {
+    } else if (!GrowFromReserve(bytes - bytes_)) {
       budget_->CountRefusal(use_);
     }
     return bytes_ == bytes;
+  }
+  // Holds `more` bytes that don't fit their use, if the holder may take them from the reserve.
+  bool GrowFromReserve(uint64_t more) {
+    if (holder_.client == 0 || !budget_->TakeReserve(holder_, more)) return false;
+    from_reserve_ += more;
+    Resize(bytes_ + more);
+    return true;
   }
   uint64_t bytes() const { return bytes_; }
 

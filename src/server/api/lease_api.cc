@@ -149,6 +149,7 @@ void LeaseApi::ConfirmLease(bool with_keys, const ReadOrigin& origin,
     reading.origin = origin;
   } else {
     reading.read = [read] { return read(nullptr); };
+    reading.origin.holder = origin.holder;
   }
   reading.done = std::move(done);
   parts_.path->Read(/*serializable=*/false, std::move(reading));

@@ -133,6 +133,10 @@ class MethodServer::Incoming final : public rpc::Stream {
   template <typename Call>
   void Admit() {
     auto call = std::make_unique<Call>(server_->loop_, this);
+    if (memory().is_limited()) {
+      caller_->holder = ConnectionOf(*caller_)->holder();
+      call->memory.SetHolder(caller_->holder);
+    }
     if (call->memory.Open()) {
       served_ = call.get();
       return call.release()->Begin();

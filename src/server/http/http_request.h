@@ -27,6 +27,9 @@ struct HttpOrigin {
   bool at_client_port = false;  // the port is one that etcd has too
   uint64_t connection = 0;      // as in RequestContext
   std::shared_ptr<ClientConnection> client;
+
+  // Returns whose share a request uses until its user is known.
+  Holder holder() const { return client != nullptr ? client->holder() : Holder(); }
 };
 
 struct HttpRequest {

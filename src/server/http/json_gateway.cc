@@ -52,7 +52,8 @@ class JsonCall final : public ServerCall {
     std::vector<EncodedMessage> lists = {};  // its keys, if they are encoded apart
   };
 
-  JsonCall(const Method& method, const std::string* body, RequestContext of_request) : ServerCall(method.admission), body_(body) {
+  JsonCall(const Method& method, const std::string* body, RequestContext of_request)
+      : ServerCall(method.admission), body_(body) {
     context = std::move(of_request);
     context.encoded_keys = &keys_;
     context.unsent_answer = &scan_token_;
@@ -162,10 +163,12 @@ HttpAnswer JsonGateway::Answer(const HttpRequest& request) const {
   // A malformed range is refused below, like any other request.
   if (method->path == "/etcdserverpb.KV/Range") {
     CallMemory memory(method->admission);
-    if (etcdserverpb::RangeRequest range; ParseJsonRequest(request.body, &range, &memory).ok() && store::IsInKeyOrder(range))
+    if (etcdserverpb::RangeRequest range;
+        ParseJsonRequest(request.body, &range, &memory).ok() && store::IsInKeyOrder(range))
       return AnswerRange({&api_->methods(), std::move(range), *std::move(context)});
   }
   auto* call = new JsonCall(*method, &request.body, *std::move(context));
+  call->memory.SetHolder(request.origin.holder());
   std::future<JsonCall::Result> future = call->result();
   method->serve(call);
   JsonCall::Result result = future.get();

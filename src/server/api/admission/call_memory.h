@@ -38,7 +38,7 @@ class CallMemory {
         renewal_(admission.budget, MemoryBudget::kRenewals),
         request_(admission.budget, MemoryBudget::kRequests) {}
 
-  // Says whose call it is, so that a client that holds little may use the reserve. Call it first.
+  // Says whose call it is, so that a client that holds little may use the reserve.
   void SetHolder(Holder holder) {
     call_.SetHolder(holder);
     request_.SetHolder(holder);

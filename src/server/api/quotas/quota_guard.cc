@@ -112,11 +112,12 @@ void QuotaGuard::Decide(const std::shared_ptr<Check>& check) {
 
 void QuotaGuard::CatchUpAndLook(const std::shared_ptr<Check>& check) {
   EnterPhase(check->context.trace, Phase::kReadIndex);
-  path_->Barrier(ReadNeeds::kEverything, [this, check](Status status) {
+  const auto look_again = [this, check](Status status) {
     if (!status.ok()) return check->then(std::move(status));
     check->has_caught_up = true;
     Look(check);
-  });
+  };
+  path_->Barrier(ReadNeeds::kEverything, look_again, /*timeout=*/{}, check->context.holder());
 }
 
 void QuotaGuard::CountSoon() {

@@ -92,6 +92,7 @@ class GatewayCall final : public HttpStream {
       answers_->End(context.status());
       return;
     }
+    memory_.SetHolder(request.origin.holder());
     context_ = std::make_unique<RequestContext>(*std::move(context));
     if (!request.wants_websocket) {
       Start(request.body, /*more_follows=*/false);
@@ -131,6 +132,7 @@ class GatewayCall final : public HttpStream {
       auto* call = new QueuedCall(answers_, method_, &body, client_left_);
       call->context = std::move(context);
       call->context.client_left = client_left_.get();
+      if (call->context.client != nullptr) call->memory.SetHolder(call->context.client->holder());
       method_.serve(call);
       return;
     }

@@ -21,6 +21,7 @@ Exchange::Exchange(HttpResources* resources, HttpRequest request, AnswerSink* si
       client_left_(std::make_shared<std::atomic<bool>>(false)),
       request_(std::make_shared<HttpRequest>(std::move(request))),
       wait_(resources->handler->WaitsFor(*request_)),
+      holder_(request_->origin.holder()),
       extra_fields_(resources->handler->HeadersFor(*request_)),
       deadline_(&resources->loop, [this] { OnDeadline(); }) {
   request_->client_left = client_left_;
@@ -29,7 +30,7 @@ Exchange::Exchange(HttpResources* resources, HttpRequest request, AnswerSink* si
 Exchange::~Exchange() {
   *client_left_ = true;
   ticket_.reset();  // first, because what follows may give out turns
-  if (is_admitted_) resources_->Dismiss(wait_);
+  if (is_admitted_) resources_->Dismiss(wait_, holder_);
   resources_->AddUnsent(-static_cast<ptrdiff_t>(unsent_bytes_));
 }
 
@@ -48,7 +49,7 @@ void Exchange::AwaitRate() {
 bool Exchange::is_delayed() const { return pacer_ != nullptr && pacer_->is_waiting(); }
 
 void Exchange::Enter() {
-  is_admitted_ = resources_->Admit(wait_);
+  is_admitted_ = resources_->Admit(wait_, holder_);
   if (is_admitted_) {
     AwaitTurn(wait_);
   } else {
@@ -57,7 +58,7 @@ void Exchange::Enter() {
 }
 
 void Exchange::AwaitTurn(HttpWait wait) {
-  ticket_ = resources_->turns(wait).Ask([this] { OnTurn(); });
+  ticket_ = resources_->turns(wait).Ask([this] { OnTurn(); }, holder_);
   if (ticket_->has_turn()) return OnTurn();
   awaits_ = Awaits::kTurn;
   // A client can't ask again for a part of an answer.
@@ -118,7 +119,8 @@ void Exchange::Deliver(HttpAnswer piece) {
   if (pacer_ != nullptr) pacer_->Charge(piece.body.size());
   if (piece.end != HttpAnswer::End::kMore) stream_.reset();
   // A client that does not read its probes' answers must not keep others from asking.
-  if (wait_ <= HttpWait::kQuorum && std::exchange(is_admitted_, false)) resources_->Dismiss(wait_);
+  if (wait_ <= HttpWait::kQuorum && std::exchange(is_admitted_, false))
+    resources_->Dismiss(wait_, holder_);
   make_ = std::exchange(piece.next, nullptr);
   // Small answers fit into the socket, and probes must not be cut off.
   constexpr size_t kUncountedBytesMax = 16 << 10;

@@ -63,6 +63,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   const std::shared_ptr<std::atomic<bool>> client_left_;
   std::shared_ptr<HttpRequest> request_;  // until the answer is being made
   const HttpWait wait_;
+  const Holder holder_;
   std::unique_ptr<CallPacer> pacer_;  // null: no rate limit applies
   bool is_admitted_ = false;
   std::string extra_fields_;

@@ -158,11 +158,12 @@ void Http1Connection::ReadRequest() {
 bool Http1Connection::MayReadBody() {
   if (reader_.announced_body_bytes() <= kSmallBodyBytesMax) return true;
   if (current_.body_ticket == nullptr) {
-    current_.body_ticket = resources_->large_bodies().Ask([this] {
+    const auto go_on = [this] {
       if (state_ != State::kQueued) return;
       ReadRequest();
       FlushSoon();
-    });
+    };
+    current_.body_ticket = resources_->large_bodies().Ask(go_on, origin_.holder());
   }
   if (!current_.body_ticket->has_turn()) Enter(State::kQueued, resources_->limits.turn);
   return current_.body_ticket->has_turn();

@@ -21,8 +21,8 @@ class HttpResources {
   HttpResources(const HttpLimits& own_limits, const HttpHandler* own_handler);
 
   // Counts a request. Returns false if there are too many of its kind, unless `holder` has few.
-  bool Admit(HttpWait wait, Holder holder = {});
-  void Dismiss(HttpWait wait, Holder holder = {});
+  bool Admit(HttpWait wait, Holder holder);
+  void Dismiss(HttpWait wait, Holder holder);
 
   Turns& turns(HttpWait wait) { return turns_[static_cast<size_t>(wait)]; }
   // Only so many large bodies are in memory at a time.
