@@ -182,7 +182,7 @@ bool Server::MakeRoomFor(const Accepted& accepted) {
   if (options_.connections_max == 0 || clients_.size() < options_.connections_max) return true;
   if (accepted.slot != nullptr) accepted.slot->ReportFullServer();
   Client* const first = std::ranges::min(clients_, {}, &Client::rank);
-  if (first->has_calls() || first->weight() < WeightOf(accepted.slot.get())) return false;
+  if (first->has_calls()) return false;
   Remove(first);
   return true;
 }

@@ -92,4 +92,15 @@ struct CallFields {
   }
 };
 
+void FinishStream(const Status& status, auto* stream) {
+  if (status.ok()) return stream->Finish(rpc::kOkCode);
+  const Code code = CodeForClient(status, stream->fields().client_minor);
+  stream->Finish(ToGrpcCode(code), status.message(), {{kOutcomeMeta, OutcomeOf(status)}});
+}
+
+// etcdctl and raftkvctl check a member's health by reading this key.
+inline bool IsHealthCheck(const Method& method, std::string_view request) {
+  return !method.changes && request == "\n\x06health";
+}
+
 }  // namespace raftkv::server

@@ -23,12 +23,6 @@ namespace {
 
 using Message = google::protobuf::Message;
 
-void FinishStream(const Status& status, auto* stream) {
-  if (status.ok()) return stream->Finish(rpc::kOkCode);
-  const Code code = CodeForClient(status, stream->fields().client_minor);
-  stream->Finish(ToGrpcCode(code), status.message(), {{kOutcomeMeta, OutcomeOf(status)}});
-}
-
 }  // namespace
 
 // Carries out a call once its method is known. Its functions run on the loop's thread. It deletes
@@ -179,7 +173,8 @@ class MethodServer::RequestCall : public Served, public ServerCall {
       stream_->Finish(rpc::kInternalCode, "more than one request");
       return;
     }
-    if (!stream_->MayBeLimited()) return Serve(std::move(message));
+    if (!stream_->MayBeLimited() || IsHealthCheck(*stream_->method(), message))
+      return Serve(std::move(message));
     pacer_ = stream_->MakePacer();
     const Status status =
         pacer_->Admit(message.size(), /*is_stream=*/false, stream_->fields().timeout);

@@ -34,7 +34,7 @@ void HttpServer::Add(rpc::Accepted accepted, bool at_client_port) {
   rpc::Slot* const slot = accepted.slot.get();
   if (clients_.connections() >= resources_.limits.connections) {
     if (slot != nullptr) slot->ReportFullServer();
-    if (!clients_.MakeRoomFor(slot)) return rpc::CloseAccepted(accepted.socket, slot);
+    if (!clients_.MakeRoom()) return rpc::CloseAccepted(accepted.socket, slot);
   }
   HttpOrigin origin{.address = rpc::AddressOf(accepted.socket),
                     .certificate_name = accepted.bytes->PeerName(),

@@ -18,7 +18,7 @@ void ConnectionShares::AddResident(Entry* entry) {
   entry->place = list.insert(list.end(), entry);
   entry->standing = Entry::Standing::kResident;
   by_client_.Add({.client = entry->client_key}, 1);
-  by_host_.Add({.client = entry->host_key}, 1);
+  by_host_.Add({entry->host_key, entry->client_key}, 1);
 }
 
 void ConnectionShares::AddGuest(Entry* entry) {
@@ -35,7 +35,7 @@ void ConnectionShares::Remove(Entry* entry) {
   list->second.erase(entry->place);
   if (list->second.empty()) lists_.erase(list);
   by_client_.Remove({.client = entry->client_key}, 1);
-  by_host_.Remove({.client = entry->host_key}, 1);
+  by_host_.Remove({entry->host_key, entry->client_key}, 1);
 }
 
 void ConnectionShares::Rename(Entry* entry, uint64_t client_key) {
@@ -67,8 +67,11 @@ ConnectionShares::Entry* ConnectionShares::ChooseFor(const Entry& entry) {
   if (most <= kFew) return LongestExpendable();
   // A connection without a name may belong to any client at its address. Otherwise each new
   // connection of a user who leaks would close one that this user still needs.
-  const uint64_t held =
-      entry.client_key == entry.host_key ? by_host_.OfClient(entry.host_key) : HeldBy(entry);
+  uint64_t held = HeldBy(entry);
+  if (entry.client_key == entry.host_key) {
+    const bool may_be_largest = by_host_.OfConnection({entry.host_key, *largest}) > 0;
+    held = may_be_largest ? most : by_host_.OfClient(entry.host_key);
+  }
   Entry* const first = FirstToGoOf(*largest);
   if (IsExpendable(*first) || (takes_used_ && most > held + 1)) return first;
   Entry* const own = *largest == entry.client_key ? nullptr : FirstToGoOf(entry.client_key);

@@ -75,7 +75,7 @@ class ConnectionShares {
   std::atomic<uint64_t> arrivals_{0};
   // These three have only residents.
   ShareLedger by_client_;
-  ShareLedger by_host_;
+  ShareLedger by_host_;                                    // and within each host, by client
   std::unordered_map<uint64_t, std::list<Entry*>> lists_;  // by client
   std::list<Entry*> guests_;                               // the oldest first
 };

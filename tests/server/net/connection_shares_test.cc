@@ -58,6 +58,15 @@ TEST_F(ConnectionSharesTest, TwoLargeClientsEndWithEqualShares) {
   EXPECT_EQ(shares_.residents(), 100U);
 }
 
+TEST_F(ConnectionSharesTest, AUserOnSeveralHostsDoesNotReplaceItsOwnConnections) {
+  constexpr uint64_t kUser = 9;
+  for (const uint64_t host : {kLeaker, kOther}) {
+    for (Link* const link : Hold(host, 80, ConnectionUse::kBusy)) shares_.Rename(link, kUser);
+  }
+  EXPECT_EQ(ClosedFor(kOther), Entries());
+  EXPECT_EQ(ClosedFor(3).size(), 1U);
+}
+
 TEST_F(ConnectionSharesTest, ClientsThatHoldFewLoseOnlyWhatIsExpendable) {
   const std::vector<Link*> held = Hold(3, ConnectionShares::kFew);
   EXPECT_EQ(ClosedFor(kOther), Entries());

@@ -38,21 +38,22 @@ void HttpClients::SetIdle(AnswerSink* client, bool is_idle) {
   }
 }
 
-bool HttpClients::MakeRoomFor(const rpc::Slot* newcomer) {
+bool HttpClients::MakeRoom() {
+  // A flood of new connections must not cost time for each of the old ones.
+  constexpr size_t kComparedMax = 64;
   AnswerSink* chosen = nullptr;
   uint64_t most = 0;
+  size_t compared = 0;
   for (AnswerSink* const client : idle_) {
     const uint64_t weight = rpc::WeightOf(entries_.at(client).slot);
-    if (chosen != nullptr && weight <= most) continue;
-    chosen = client;
-    most = weight;
-    // This ends the search at once during a leak.
-    if (2 * most > connections_) break;
+    if (chosen == nullptr || weight > most) {
+      chosen = client;
+      most = weight;
+    }
+    if (++compared == kComparedMax || 2 * most > connections_) break;
   }
-  if (chosen == nullptr || (2 * most <= connections_ && most < rpc::WeightOf(newcomer)))
-    return false;
-  AbortIdle(chosen);
-  return true;
+  if (chosen != nullptr) AbortIdle(chosen);
+  return chosen != nullptr;
 }
 
 void HttpClients::AbortIdle(AnswerSink* client) {

@@ -24,8 +24,8 @@ class HttpClients {
   // Says whether the server waits for a client's request. If so, it is the last one to give way.
   void SetIdle(AnswerSink* client, bool is_idle);
   // Aborts the longest idle connection of the client that holds the most. Returns false if none is
-  // idle, or if the client of `newcomer`, which may be null, holds more.
-  bool MakeRoomFor(const rpc::Slot* newcomer);
+  // idle.
+  bool MakeRoom();
   // Aborts those that are idle, now and from now on.
   void BeginStop();
   void AbortAll();
