@@ -27,18 +27,19 @@ void AddMostGrowth(const etcdserverpb::TxnRequest& request, PrefixChanges* growt
 }
 
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::PutRequest& request,
-                 PrefixChanges* growth) {
+                 PrefixChanges* growth, PrefixChanges* gross) {
   if (request.ignore_value()) return Status::Ok();
   std::optional<KeyVersion> replaced;
   RAFTKV_RETURN_IF_ERROR(view->GetWithoutValue(request.key(), bounds.revision, &replaced));
-  AddMostGrowth(request, growth);
-  if (replaced)
-    growth->Add(request.key(), -KeysAndBytes::OfKey(request.key(), replaced->value_bytes()));
+  KeysAndBytes change = KeysAndBytes::OfKey(request.key(), request.value().size());
+  if (replaced) change += -KeysAndBytes::OfKey(request.key(), replaced->value_bytes());
+  growth->Add(request.key(), change);
+  if (gross != nullptr && change.bytes > 0) gross->Add(request.key(), change);
   return Status::Ok();
 }
 
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::TxnRequest& request,
-                 PrefixChanges* growth) {
+                 PrefixChanges* growth, PrefixChanges* gross) {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<const etcdserverpb::RequestOp*> taken,
                           Transaction(view, bounds, AnswerRoom::ForRead()).TakenOps(request));
   std::set<std::string_view> put_keys;
@@ -46,7 +47,7 @@ Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::T
   for (const etcdserverpb::RequestOp* op : taken) {
     if (op->has_request_put()) {
       put_keys.insert(op->request_put().key());
-      RAFTKV_RETURN_IF_ERROR(AddGrowth(view, bounds, op->request_put(), growth));
+      RAFTKV_RETURN_IF_ERROR(AddGrowth(view, bounds, op->request_put(), growth, gross));
     } else if (op->has_request_delete_range()) {
       const etcdserverpb::DeleteRangeRequest& deletion = op->request_delete_range();
       deletes.push_back(KeyRange::Of(deletion.key(), deletion.range_end()));

@@ -16,10 +16,11 @@ void AddMostGrowth(const etcdserverpb::PutRequest& request, PrefixChanges* growt
 void AddMostGrowth(const etcdserverpb::TxnRequest& request, PrefixChanges* growth);
 
 // Adds what a request would change if it were applied to the state in `view`. Only the branches that a
-// transaction would take count, and its deletes are set against its puts.
+// transaction would take count, and its deletes are set against its puts. `gross` gets only what keys
+// grow by, and may be null.
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::PutRequest& request,
-                 PrefixChanges* growth);
+                 PrefixChanges* growth, PrefixChanges* gross = nullptr);
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::TxnRequest& request,
-                 PrefixChanges* growth);
+                 PrefixChanges* growth, PrefixChanges* gross = nullptr);
 
 }  // namespace raftkv::store

@@ -159,6 +159,16 @@ def test_a_flood_overshoots_by_at_most_the_other_members_writes_in_progress(clus
     assert [quotas(node)[prefix]["keys"] for node in cluster.nodes] == [keys] * 3
 
 
+def test_transactions_that_all_delete_the_same_key_dont_grow_a_full_prefix(make_cluster):
+    [node] = make_cluster(1).start().nodes
+    node.client.put(b"/queue/old", b"v")
+    set_quota(node, "/queue/", "--keys=1")
+    calls = [auth.begin(node.client.channel, "KV/Txn", success=[op_delete(b"/queue/old"), op_put(b"/queue/%d" % n, b"v")])
+             for n in range(16)]
+    assert [call.code() for call in calls].count(grpc.StatusCode.OK) == 1
+    assert node.client.prefix(b"/queue/", count_only=True).count == 1
+
+
 def test_nested_binary_and_warning_quotas(make_cluster):
     [node] = make_cluster(1).start().nodes
     set_quota(node, "", "--keys=4")

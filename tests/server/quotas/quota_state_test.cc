@@ -48,6 +48,19 @@ TEST_F(QuotaStateTest, TakesKeysUpToTheLimitAndReopensWithAMargin) {
   EXPECT_EQ(state_.Judge({5, 5}), kAdmit);
 }
 
+TEST_F(QuotaStateTest, WritesThatCountOnTheirDeletesGoOneAtATimeAndOnlyWithinTheMargin) {
+  SetLimits(100, {});
+  Use(100, 0);
+  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kAdmit);
+  state_.Reserve({1, 5});
+  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kWait);
+  state_.Release({1, 5});
+  Use(105, 0);
+  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kAdmit);
+  Use(106, 0);
+  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kRefuse);
+}
+
 TEST_F(QuotaStateTest, AHigherLimitReopensAtOnce) {
   SetLimits(100, {});
   Use(100, 0);

@@ -356,7 +356,7 @@ TEST_F(DumpVerifyTest, AttributesOfAnotherMember) {
 
 TEST_F(DumpVerifyTest, AKindOfRecordThatThereIsNot) {
   MakeFlushedNode();
-  node_->Add(Kv(), "qq", "?");
+  node_->Add(Kv(), "zz", "?");
   ExpectProblem("kv", "no record of this version of raftkv has such a key");
 }
 

@@ -21,13 +21,16 @@ constexpr std::chrono::minutes kPauseAfterFailedCount{1};
 
 // Only one step at a time works on it.
 struct QuotaGuard::Check {
-  std::function<Status(store::MvccView*, const store::ReadBounds&, store::PrefixChanges*)> measure;
+  std::function<Status(store::MvccView*, const store::ReadBounds&, store::PrefixChanges*,
+                       store::PrefixChanges*)>
+      measure;
   size_t request_bytes = 0;
   RequestContext context;
   Then then;
   Clock::time_point began = Clock::now();
   bool has_caught_up = false;
   std::optional<store::PrefixChanges> growth;
+  std::optional<store::PrefixChanges> gross;
 };
 
 QuotaGuard::QuotaGuard(RequestPath* path, const store::KvStore* store, ReadLanes* lanes)
@@ -41,7 +44,7 @@ template <typename Request>
 std::optional<QuotaClaim> QuotaGuard::ClaimAtOnce(const Request& request) {
   store::PrefixChanges growth = ledger_.NoGrowth();
   store::AddMostGrowth(request, &growth);
-  QuotaLedger::Decision decision = ledger_.Decide(growth, /*is_final=*/false, Clock::now());
+  QuotaLedger::Decision decision = ledger_.Decide(growth, growth, /*is_final=*/false, Clock::now());
   if (decision.verdict != QuotaVerdict::kAdmit) return std::nullopt;
   return std::move(decision.claim);
 }
@@ -53,8 +56,8 @@ void QuotaGuard::Claim(std::shared_ptr<const Request> request, const RequestCont
   const auto check = std::make_shared<Check>();
   check->request_bytes = request->ByteSizeLong();
   check->measure = [request](store::MvccView* view, const store::ReadBounds& bounds,
-                             store::PrefixChanges* growth) {
-    return store::AddGrowth(view, bounds, *request, growth);
+                             store::PrefixChanges* growth, store::PrefixChanges* gross) {
+    return store::AddGrowth(view, bounds, *request, growth, gross);
   };
   check->context = context;
   check->then = std::move(then);
@@ -75,12 +78,13 @@ void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
   origin.encoded_keys = nullptr;
   const auto measure = [this, check](const store::MayGoOn& may_go_on) -> Status {
     store::PrefixChanges* const growth = &check->growth.emplace(ledger_.NoGrowth());
+    store::PrefixChanges* const gross = &check->gross.emplace(*growth);
     if (check->context.session.present()) {
       RAFTKV_ASSIGN_OR_RETURN(const bool is_repeated, store_->IsRepeated(check->context.session));
       if (is_repeated) return Status::Ok();
     }
     return store_->ReadView(may_go_on, [&](store::MvccView* view, const store::ReadBounds& bounds) {
-      return check->measure(view, bounds, growth);
+      return check->measure(view, bounds, growth, gross);
     });
   };
   lanes_->Run(origin, /*is_large=*/false, measure, [this, check](const Status& status) {
@@ -91,7 +95,8 @@ void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
 
 void QuotaGuard::Decide(const std::shared_ptr<Check>& check) {
   const Clock::time_point now = Clock::now();
-  QuotaLedger::Decision decision = ledger_.Decide(*check->growth, check->has_caught_up, now);
+  QuotaLedger::Decision decision =
+      ledger_.Decide(*check->growth, *check->gross, check->has_caught_up, now);
   switch (decision.verdict) {
     case QuotaVerdict::kAdmit:
       return check->then(std::move(decision.claim));

@@ -44,7 +44,8 @@ store::PrefixChanges QuotaLedger::NoGrowth() {
   return store::PrefixChanges(prefixes_);
 }
 
-QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth, bool is_final,
+QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth,
+                                          const store::PrefixChanges& gross, bool is_final,
                                           Time now) {
   Decision decision;
   const MutexLock lock(&mutex_);
@@ -52,16 +53,17 @@ QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth, bo
   // Backwards, so that the innermost of several full prefixes is named.
   for (size_t i = growth.sums().size(); i-- > 0;) {
     const store::KeysAndBytes sum = growth.sums()[i];
-    if (sum.keys <= 0 && sum.bytes <= 0) continue;
+    const store::KeysAndBytes added = gross.sums()[i];
+    if (added == store::KeysAndBytes()) continue;
     const auto found = states_.find(growth.set().prefixes()[i]);
     if (found == states_.end()) continue;
     QuotaState* const state = found->second.get();
     Observe(state, now);
-    decision.verdict = std::max(decision.verdict, state->Judge(sum));
+    decision.verdict = std::max(decision.verdict, state->Judge(sum, added));
     if (decision.verdict == QuotaVerdict::kRefuse)
       return {.verdict = QuotaVerdict::kRefuse,
-              .refusal = is_final ? state->Refuse(sum) : Status()};
-    decision.claim.emplace_back(found->second, sum);
+              .refusal = is_final ? state->Refuse(state->Counted(sum, added)) : Status()};
+    decision.claim.emplace_back(found->second, added);
   }
   if (decision.verdict == QuotaVerdict::kWait) decision.claim.clear();
   for (const auto& [state, sum] : decision.claim) state->Reserve(sum);

@@ -38,8 +38,9 @@ class QuotaLedger {
 
   // Returns what collects a write's growth under the present quotas.
   store::PrefixChanges NoGrowth();
-  // Judges a write. Only a refusal that `is_final` is counted, and can close a prefix.
-  Decision Decide(const store::PrefixChanges& growth, bool is_final, Time now);
+  // Judges a write, as QuotaState::Judge does. Only a refusal that `is_final` is counted, and can close a prefix.
+  Decision Decide(const store::PrefixChanges& growth, const store::PrefixChanges& gross,
+                  bool is_final, Time now);
   // Call this when the write has its result.
   void Release(const QuotaClaim& claim);
 

@@ -31,7 +31,8 @@ void QuotaState::Limit::Observe(int64_t use) {
 
 void QuotaState::SetRule(const raftkvpb::Quota& quota) {
   // The use may have grown far beyond the limit while the quota was higher, or only warned.
-  if (quota.SerializeAsString() != rule_.SerializeAsString()) lowest_bytes_.reset();
+  if (quota.SerializeAsString() != rule_.SerializeAsString())
+    lowest_bytes_ = lowest_keys_ = std::nullopt;
   rule_ = quota;
   keys_.Set(quota.has_max_keys(), quota.max_keys());
   bytes_.Set(quota.has_max_bytes(), quota.max_bytes());
@@ -47,6 +48,7 @@ void QuotaState::Observe(const store::PrefixCounts::Count& count, Time now) {
     return;
   }
   counting_since_.reset();
+  lowest_keys_ = std::min(lowest_keys_.value_or(INT64_MAX), count.use.keys);
   lowest_bytes_ = std::min(lowest_bytes_.value_or(INT64_MAX), count.use.bytes);
   if (samples_.empty() || now - samples_.back().time >= kRateSpanMin)
     samples_.push_back({now, count.use});
@@ -61,11 +63,23 @@ bool QuotaState::Fits(store::KeysAndBytes use, store::KeysAndBytes growth) const
          use.bytes + growth.bytes <= base + bytes_.margin();
 }
 
-QuotaVerdict QuotaState::Judge(store::KeysAndBytes growth) const {
-  if (rule_.warn_only() || OnlyGrowth(growth) == store::KeysAndBytes()) return QuotaVerdict::kAdmit;
-  if (!Fits(count_.use, growth)) return QuotaVerdict::kRefuse;
+store::KeysAndBytes QuotaState::Counted(store::KeysAndBytes growth,
+                                        store::KeysAndBytes gross) const {
+  const auto is_far_above = [](const Limit& limit, int64_t use, std::optional<int64_t> lowest) {
+    return limit.most && use > std::max(*limit.most, lowest.value_or(use)) + limit.margin();
+  };
+  const bool is_far = is_far_above(keys_, count_.use.keys, lowest_keys_) ||
+                      is_far_above(bytes_, count_.use.bytes, lowest_bytes_);
+  return is_far ? gross : growth;
+}
+
+QuotaVerdict QuotaState::Judge(store::KeysAndBytes growth, store::KeysAndBytes gross) const {
+  if (rule_.warn_only() || OnlyGrowth(gross) == store::KeysAndBytes()) return QuotaVerdict::kAdmit;
+  if (!Fits(count_.use, Counted(growth, gross))) return QuotaVerdict::kRefuse;
   if (counting_since_ && now_ - *counting_since_ < kCountPatience) return QuotaVerdict::kWait;
-  return Fits(count_.use + in_progress_, growth) ? QuotaVerdict::kAdmit : QuotaVerdict::kWait;
+  const bool is_alone = in_progress_ == store::KeysAndBytes();
+  return is_alone || Fits(count_.use + in_progress_, gross) ? QuotaVerdict::kAdmit
+                                                            : QuotaVerdict::kWait;
 }
 
 // The use is not told, because the client may have no right to read the prefix.

@@ -43,7 +43,13 @@ class QuotaState {
   // Takes note of the present use. Call this before the functions below.
   void Observe(const store::PrefixCounts::Count& count, Time now);
 
-  QuotaVerdict Judge(store::KeysAndBytes growth) const;
+  // `gross` is the growth without what the same write deletes or shrinks. Several writes may count on
+  // deleting the same key, so those that fit only that way go one at a time.
+  QuotaVerdict Judge(store::KeysAndBytes growth, store::KeysAndBytes gross) const;
+  QuotaVerdict Judge(store::KeysAndBytes growth) const { return Judge(growth, growth); }
+  // Returns which of the two counts. Writes at different members can still count on the same delete,
+  // so deletes count for nothing once the use is a margin above the limit.
+  store::KeysAndBytes Counted(store::KeysAndBytes growth, store::KeysAndBytes gross) const;
   // Counts a write that is proposed, until it is released. It frees no room before it is applied.
   void Reserve(store::KeysAndBytes growth) { in_progress_ += OnlyGrowth(growth); }
   void Release(store::KeysAndBytes growth) { in_progress_ += -OnlyGrowth(growth); }
@@ -89,6 +95,7 @@ class QuotaState {
   std::optional<Time> counting_since_;
   // The lowest use so far. A quota that is set below the use has its margin above that.
   std::optional<int64_t> lowest_bytes_;
+  std::optional<int64_t> lowest_keys_;
   store::KeysAndBytes in_progress_;
   uint64_t refused_ = 0;
   std::deque<Sample> samples_;  // the oldest first

@@ -36,7 +36,7 @@ struct Base {
   auto Rank() const {
     const bool lacks_records = std::ranges::any_of(
         std::initializer_list<char>{store::kAuthKind, store::kRoleKind, store::kUserKind,
-                                    store::kLeaseKind, store::kSessionKind},
+                                    store::kLeaseKind, store::kSessionKind, store::kRuleKind},
         [this](char kind) { return state->HasGapIn(kind); });
     return std::tuple(state->has_open_end, state->is_applied_guessed, !state->caveat.empty(),
                       lacks_records, state->gap_starts.size(), kEndOfLog - index());
