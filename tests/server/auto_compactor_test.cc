@@ -167,6 +167,14 @@ TEST_F(AutoCompactorTest, ANumberOfRevisionsIsKeptAsSoonAsTheLogIsReplayed) {
   EXPECT_EQ(compacted_, std::vector<uint64_t>{93});
 }
 
+TEST_F(AutoCompactorTest, WhatItHasSeenOutranksStampsThatAreTooOld) {
+  Restart({.period_ms = 10 * 60'000});
+  Run(minutes(5));
+  local_.on_made_by = [this](uint64_t) { return int64_t{local_.applied_revision}; };
+  Run(minutes(16));
+  EXPECT_EQ(compacted_, (std::vector<uint64_t>{2, 12}));
+}
+
 TEST_F(AutoCompactorTest, ItCompactsByWhatItHasSeenIfTheTimesAreDamaged) {
   Restart({.period_ms = 10 * 60'000});
   local_.on_made_by = [](uint64_t) { return Status(Code::kCorruption, "damaged"); };

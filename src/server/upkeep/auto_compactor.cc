@@ -46,8 +46,10 @@ void AutoCompactor::Step(Clock::time_point now) {
   tried_ = now;
   next_compaction_ = now + every_;
   const int64_t target = TargetFromMemory(now, applied.revision);
-  if (clock_ms > keep_.period_ms) {
-    CompactByStamps(*clock_ms - keep_.period_ms, target);
+  // While nobody writes, this member's clock can get ahead of another leader's stamps by as much as
+  // it has run. So the stamps are safe only while it has run for less than the period.
+  if (target == 0 && clock_ms > keep_.period_ms) {
+    CompactByStamps(*clock_ms - keep_.period_ms);
   } else {
     Compact(target);
   }
@@ -81,15 +83,15 @@ void AutoCompactor::SaveClock(Clock::time_point now, uint64_t unsaved_ms) {
 }
 
 // Compacts what was made by `clock_ms`. Finding that may wait for the disk.
-void AutoCompactor::CompactByStamps(uint64_t clock_ms, int64_t at_least) {
-  executor_->RunSoon([this, clock_ms, at_least] {
+void AutoCompactor::CompactByStamps(uint64_t clock_ms) {
+  executor_->RunSoon([this, clock_ms] {
     const StatusOr<int64_t> made = member_->RevisionMadeBy(clock_ms);
     if (!made.ok()) {
       LogEvent(EventKind::kStorage, LogLevel::kWarning,
                "can't read the times of revisions, so more history may be kept: {}",
                made.status().message());
     }
-    Compact(std::max(at_least, made.ok() ? *made : 0));
+    Compact(made.ok() ? *made : 0);
   });
 }
 

@@ -18,7 +18,8 @@ namespace raftkv::server {
 // Decides when to compact, and up to which revision. The first compaction after a start is due as soon
 // as the node leads.
 //
-// A revision's age is measured from its stored stamp, on the cluster's clock. That clock survives
+// A member that has run for the whole period goes by what it has seen. Until then, a revision's age is
+// measured from its stored stamp, on the cluster's clock. That clock survives
 // restarts and elections, and never runs faster than real time. The time of day is not used, because
 // a clock that is wrong after a restart looks just like a long stop, and would cost all history.
 class AutoCompactor {
@@ -48,7 +49,7 @@ class AutoCompactor {
   void NoteMoment(Clock::time_point now, int64_t revision);
   int64_t TargetFromMemory(Clock::time_point now, int64_t revision) const;
   void SaveClock(Clock::time_point now, uint64_t unsaved_ms);
-  void CompactByStamps(uint64_t clock_ms, int64_t at_least);
+  void CompactByStamps(uint64_t clock_ms);
   void Compact(int64_t revision);
 
   const AutoCompaction keep_;
