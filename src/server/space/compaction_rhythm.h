@@ -26,12 +26,13 @@ class CompactionRhythm {
     compact_revision_ = compact_revision;
   }
 
-  // Returns the time between compactions, or 0 if too few were seen or they have stopped.
+  // Returns the time between compactions, or 0 if they are too few, irregular, or have stopped.
   std::chrono::milliseconds Interval(Time now) const {
     const MutexLock lock(&mutex_);
     if (seen_.size() < kSeenNeeded) return {};
     const auto interval = std::max(seen_[1] - seen_[0], seen_[2] - seen_[1]);
-    if (now - seen_.back() > 2 * interval) return {};
+    const auto shorter = seen_[2] - seen_[0] - interval;
+    if (interval > 3 * shorter || now - seen_.back() > 2 * interval) return {};
     return std::chrono::ceil<std::chrono::milliseconds>(interval);
   }
 

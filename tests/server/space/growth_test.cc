@@ -140,6 +140,9 @@ TEST(CompactionRhythmTest, OnlyCompactionsThatGoOnAreRegular) {
   }
   EXPECT_EQ(rhythm.Interval(now + minutes(6)), minutes(5));
   EXPECT_EQ(rhythm.Interval(now + minutes(11)), minutes(0));
+  rhythm.Step(now += minutes(600), 500);
+  rhythm.Step(now += minutes(1), 600);
+  EXPECT_EQ(rhythm.Interval(now), minutes(0));
 }
 
 }  // namespace

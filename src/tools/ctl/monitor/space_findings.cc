@@ -53,17 +53,24 @@ double KeptRevisions(const raftkvpb::MemberOverview& member) {
          MetricOf(member, "raftkv_compact_revision");
 }
 
-// Returns whether the history is far older than the member's flags allow.
-bool IsCompactionOverdue(const raftkvpb::Compaction& flags, const Growth& growth) {
+// Returns whether the history is far longer than the member's flags allow.
+bool IsCompactionOverdue(const raftkvpb::MemberOverview& member, const Growth& growth) {
   constexpr int64_t kSlackMs = 60'000;
-  return flags.kept_ms() != 0 && growth.ok() &&
-         growth->history_ms() > 2 * (flags.kept_ms() + flags.interval_ms()) + kSlackMs;
+  const raftkvpb::Compaction& flags = member.report().compaction();
+  if (flags.interval_ms() == 0 || !growth.ok()) return false;
+  if (flags.kept_ms() != 0)
+    return growth->history_ms() > 2 * (flags.kept_ms() + flags.interval_ms()) + kSlackMs;
+  // After a quiet time, a burst may rightly have made any number of revisions since the last compaction.
+  const double between =
+      growth->revisions_per_second() * static_cast<double>(growth->period_ms()) / 1000;
+  return growth->history_ms() > 2 * flags.interval_ms() + kSlackMs &&
+         KeptRevisions(member) > 2 * (static_cast<double>(flags.kept_revisions()) + between);
 }
 
 std::optional<Compactor> CompactorByFlags(const raftkvpb::MemberOverview& member,
                                           const Growth& growth) {
   const raftkvpb::Compaction& flags = member.report().compaction();
-  if (flags.interval_ms() == 0 || IsCompactionOverdue(flags, growth)) return std::nullopt;
+  if (flags.interval_ms() == 0 || IsCompactionOverdue(member, growth)) return std::nullopt;
   const raftkvpb::GrowthResponse rates = growth.ok() ? *growth : raftkvpb::GrowthResponse();
   double missing_s = static_cast<double>(flags.kept_ms() - rates.history_ms()) / 1000;
   std::string kept = FormatSpan(flags.kept_ms());
@@ -160,8 +167,7 @@ std::string DescribeGrowth(const Forecast& forecast, const raftkvpb::GrowthRespo
 const char* AdviceOnGrowth(const Forecast& forecast, const raftkvpb::GrowthResponse& growth) {
   if (!BlamesHistory(forecast, growth)) {
     return "A full disk stops all puts. See 'raftkvctl usage', and delete keys, enlarge the disk, "
-           "or "
-           "limit the prefix with 'raftkvctl quota set PREFIX --bytes N'.";
+           "or limit the prefix with 'raftkvctl quota set PREFIX --bytes N'.";
   }
   return forecast.compactor ? "The disk has no room for as much history as is kept. Keep less "
                               "(--auto-compaction-retention), write less, or enlarge the disk."
@@ -176,10 +182,12 @@ Finding NotKnownYet(const char* check, const std::string& why) {
 
 Growth FetchGrowth(Client* client, const raftkvpb::OverviewResponse& overview) {
   for (const raftkvpb::MemberOverview& member : overview.members()) {
-    if (member.member().id() != overview.header().member_id()) continue;
+    const bool was_asked = member.member().id() == overview.header().member_id();
     const raftkvpb::ReportResponse& report = member.report();
-    if (!report.has_compaction())
+    // The leader's flags decide on compaction.
+    if ((was_asked || &member == DecidingMember(overview)) && !report.has_compaction())
       return Status(Code::kUnimplemented, NameOf(member) + " runs an older version");
+    if (!was_asked) continue;
     const bool is_slow = report.health().cause().ends_with("_slow");
     if ((report.health().state() != "ok" && !is_slow) || report.status().leader() == 0 ||
         MetricOf(member, "raftkv_apply_lag_seconds") >= 2) {
@@ -199,9 +207,10 @@ Finding CheckCompaction(const raftkvpb::OverviewResponse& overview, const Growth
   constexpr double kRevisionsMax = 1'000'000;
   const raftkvpb::MemberOverview* const member = DecidingMember(overview);
   if (member == nullptr) return NotKnownYet(kCheck, "no member has answered");
-  if (const std::optional<Compactor> compactor = FindCompactor(overview, *member, growth))
-    return {Finding::Level::kOk, kCheck, compactor->fact, ""};
-  if (IsCompactionOverdue(member->report().compaction(), growth)) {
+  const std::optional<Compactor> compactor = FindCompactor(overview, *member, growth);
+  // Without the age of the history, nothing shows that the flags work.
+  if (compactor && growth.ok()) return {Finding::Level::kOk, kCheck, compactor->fact, ""};
+  if (IsCompactionOverdue(*member, growth)) {
     return {Finding::Level::kWarning, kCheck,
             "--auto-compaction-retention is set, but the history goes back " +
                 FormatSpan(growth->history_ms()),
@@ -250,8 +259,7 @@ std::vector<Finding> CheckIgnoredQuota(const raftkvpb::OverviewResponse& overvie
   constexpr char kCheck[] = "etcd's quota";
   constexpr char kAdvice[] =
       "raftkv does not enforce this flag: the data may grow until the disk is full. To limit it, "
-      "use "
-      "'raftkvctl quota set PREFIX --bytes N', and remove the flag.";
+      "use 'raftkvctl quota set PREFIX --bytes N', and remove the flag.";
   std::vector<Finding> findings;
   std::vector<std::string> within;
   for (const raftkvpb::MemberOverview& member : overview.members()) {
