@@ -21,7 +21,7 @@ raftkv_library(raftkv_server_decoders
 raftkv_library(raftkv_replica
   SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc
           replica/replica_members.cc replica/replica_reads.cc replica/round_pacer.cc replica/send_pacer.cc
-          replica/replica_forwards.cc replica/succession.cc replica/backlog.cc replica/request_shares.cc replica/write_window.cc lease/lease_backlog.cc
+          replica/replica_forwards.cc replica/succession.cc replica/backlog.cc replica/request_shares.cc replica/write_window.cc replica/quiet_writers.cc lease/lease_backlog.cc
           watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc watch/large_revision.cc
           watch/watch_hub.cc watch/watch_hub_catch_up.cc watch/watch_hub_events.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc

@@ -105,6 +105,7 @@ class RequestShares {
     if (ticket.claim.kind == Claim::kOwn) return true;
     Room& room = rooms_[ticket.claim.kind];
     const uint64_t cost = room.window.CostOf(ticket.bytes);
+    room.window.OnArrival(ticket.claim.holder, cost, now);
     if (room.waiting.empty() && room.window.HasRoomFor(cost)) {
       room.window.OnBegin(ticket.write, cost, now);
       return true;

@@ -18,7 +18,9 @@ void WriteWindow::Adapt(const Timed& timed, Time now) {
   // The lower of two, so that one slow sync or an election does not count as the usual speed.
   if (timed.is_unloaded)
     unloaded_latency_ = std::min(latency, std::exchange(last_unloaded_, latency));
-  const Seconds target = std::max<Seconds>(limits_.latency_min, 2 * unloaded_latency_);
+  const Seconds target = quiet_writers_.AreAround(now)
+                             ? std::max(Seconds(0.01), 1.25 * unloaded_latency_)
+                             : std::max(Seconds(0.25), 3 * unloaded_latency_);
 
   // At the speed that this write has seen, so much would take the target time.
   const double factor = 4 * latency <= target ? 4 : target / latency;

@@ -5,11 +5,14 @@
 // as keeps the disks and links busy, and the rest waits where it can be overtaken (request_shares.h).
 // That amount depends on the machines, so the window is found by timing one write at a time, much as
 // TCP Vegas does: it shrinks while writes take much longer than in an empty log, and grows otherwise.
+// It is kept tight only while somebody gains from that (quiet_writers.h).
 #pragma once
 
 #include <chrono>
 #include <cstdint>
 #include <optional>
+
+#include "server/replica/quiet_writers.h"
 
 namespace raftkv::server {
 
@@ -19,8 +22,6 @@ struct WriteWindowLimits {
   uint64_t cost_min = 192 << 10;
   uint64_t cost_first = 2 << 20;
   uint64_t cost_max = 256 << 20;
-  // Writes may always take this long. Shorter queues would only make the batches smaller.
-  std::chrono::microseconds latency_min{20'000};
 };
 
 // Not thread-safe.
@@ -40,6 +41,10 @@ class WriteWindow {
   // Reports how many entries of all members the log has that are not applied yet.
   void OnBacklog(uint64_t entries) { backlog_ = entries; }
 
+  // Reports a new write, before it begins or waits.
+  void OnArrival(Holder holder, uint64_t cost, Time now) {
+    if (running_ >= limits_.cost_min) quiet_writers_.OnWrite(holder, cost, now);
+  }
   void OnBegin(uint64_t write, uint64_t cost, Time now) {
     if (!timed_) timed_ = Timed{write, now, running_ + cost, IsUnloaded()};
     ++writes_;
@@ -76,8 +81,9 @@ class WriteWindow {
   uint64_t running_ = 0;  // their cost
   uint64_t running_small_ = 0;
   std::optional<Timed> timed_;
-  Seconds last_unloaded_ = limits_.latency_min / 2;
+  Seconds last_unloaded_ = std::chrono::milliseconds(10);
   Seconds unloaded_latency_ = last_unloaded_;
+  QuietWriters quiet_writers_;
 };
 
 }  // namespace raftkv::server

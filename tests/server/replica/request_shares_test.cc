@@ -64,7 +64,7 @@ class ModelLog {
     now = end;
   }
 
-  Time now;
+  Time now{std::chrono::hours(1)};
   std::atomic<bool> has_left{false};
   microseconds delay{2000};
   microseconds write_time{100};
@@ -100,6 +100,15 @@ class ModelLog {
   Time busy_until_;
 };
 
+// Sends a small write every 77 ms. The first ones only show that there is a quiet writer.
+void WriteQuietly(ModelLog* log, Holder holder) {
+  for (int i = 0; i < 40; ++i) {
+    if (i == 20) log->slowest = {};
+    log->Write({Claim::kClient, holder}, 100);
+    log->Run(milliseconds(77));
+  }
+}
+
 void FloodLog(ModelLog* log, uint64_t writers, size_t bytes) {
   for (uint64_t i = 0; i < writers; ++i)
     ASSERT_TRUE(log->Write({Claim::kClient, {1, i % 100}}, bytes, /*repeats=*/true));
@@ -112,10 +121,7 @@ TEST(RequestShares, AQuietClientOrConnectionOvertakesAFlood) {
     for (const uint64_t client : {1, 2}) {
       ModelLog log;
       FloodLog(&log, writers, bytes);
-      for (int i = 0; i < 10; ++i) {
-        log.Write({Claim::kClient, {client, 100}}, 100);
-        log.Run(milliseconds(77));
-      }
+      WriteQuietly(&log, {client, 100});
       // In the order of arrival, it would wait for 500 ms or more.
       EXPECT_GT(log.slowest, log.delay);
       EXPECT_LT(log.slowest, milliseconds(50)) << writers << " writers, client " << client;
@@ -127,10 +133,10 @@ TEST(RequestShares, MembersDontOutbidEachOther) {
   for (const auto& [writers, bytes] : {std::pair(100, 1'000'000), std::pair(5000, 100)}) {
     ModelLog log({}, /*count=*/3);
     FloodLog(&log, writers, bytes);
-    log.Run(milliseconds(3000));
-    for (uint64_t i = 0; i < 10; ++i) {
-      log.Write({Claim::kClient, {2, i}}, 100);
-      log.Run(milliseconds(177));
+    for (int i = 0; i < 60; ++i) {
+      if (i == 45) log.slowest = {};
+      log.Write({Claim::kClient, {2, static_cast<uint64_t>(102 + i % 3)}}, 100);
+      log.Run(milliseconds(77));
     }
     EXPECT_GT(log.slowest, log.delay);
     EXPECT_LT(log.slowest, milliseconds(120)) << writers << " writers";
@@ -147,6 +153,16 @@ TEST(RequestShares, AClientThatIsAloneKeepsTheLogBusyHoweverFarAwayTheMembersAre
     log.Run(milliseconds(1010));
     EXPECT_GE(log.ended[1], 9900) << delay_ms << " ms";
   }
+}
+
+TEST(RequestShares, WithoutAQuietWriterTheLogGetsLargeBatches) {
+  ModelLog log;
+  FloodLog(&log, 2000, 100);
+  EXPECT_EQ(log.shares().stats().writes_waiting, 0U);
+  WriteQuietly(&log, {2, 100});
+  EXPECT_GT(log.shares().stats().writes_waiting, 1500U);
+  log.Run(milliseconds(4000));
+  EXPECT_EQ(log.shares().stats().writes_waiting, 0U);
 }
 
 TEST(RequestShares, TwoBusyClientsGetEqualShares) {
