@@ -15,19 +15,22 @@ bool WriteWindow::IsUnloaded() const {
 
 void WriteWindow::Adapt(const Timed& timed, Time now) {
   const Seconds latency = now - timed.begin;
+  // The writes that came just after it may have been in its batch, so its end counts too.
+  const bool is_unloaded = timed.is_unloaded && IsUnloaded();
+  const uint64_t load = std::max(timed.load, running_);
   // The lower of two, so that one slow sync or an election does not count as the usual speed.
-  if (timed.is_unloaded)
-    unloaded_latency_ = std::min(latency, std::exchange(last_unloaded_, latency));
-  const Seconds target = quiet_writers_.AreAround(now)
-                             ? std::max(Seconds(0.01), 1.25 * unloaded_latency_)
-                             : std::max(Seconds(0.25), 3 * unloaded_latency_);
+  if (is_unloaded) unloaded_latency_ = std::min(latency, std::exchange(last_unloaded_, latency));
+  const bool is_tight = quiet_writers_.AreAround(now);
+  const Seconds target = is_tight ? std::max(Seconds(0.01), 1.25 * unloaded_latency_)
+                                  : std::max(Seconds(0.25), 3 * unloaded_latency_);
 
   // At the speed that this write has seen, so much would take the target time.
-  const double factor = 4 * latency <= target ? 4 : target / latency;
-  const auto fitting = static_cast<uint64_t>(static_cast<double>(timed.load) * factor);
+  const double factor_max = is_tight ? 1.5 : 4;
+  const double factor = factor_max * latency <= target ? factor_max : target / latency;
+  const auto fitting = static_cast<uint64_t>(static_cast<double>(load) * factor);
   if (latency <= target) {
     size_ = std::clamp(fitting, size_, limits_.cost_max);
-  } else if (!timed.is_unloaded) {
+  } else if (!is_unloaded) {
     size_ = std::clamp(fitting, std::max(size_ / 4, limits_.cost_min), size_);
   }
 }
