@@ -170,7 +170,7 @@ TEST_F(AutoCompactorTest, ANumberOfRevisionsIsKeptAsSoonAsTheLogIsReplayed) {
 TEST_F(AutoCompactorTest, WhatItHasSeenOutranksStampsThatAreTooOld) {
   Restart({.period_ms = 10 * 60'000});
   Run(minutes(5));
-  local_.on_made_by = [this](uint64_t) { return int64_t{local_.applied_revision}; };
+  local_.on_made_by = [this](uint64_t) { return static_cast<int64_t>(local_.applied_revision); };
   Run(minutes(16));
   EXPECT_EQ(compacted_, (std::vector<uint64_t>{2, 12}));
 }

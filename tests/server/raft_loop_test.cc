@@ -186,7 +186,7 @@ Status PutOnlyIn(Term term, LoopNode* node) {
   node->loop().Write(
       store::EncodeCommand(store::CommandType::kPut, 1, {}, put.SerializeAsString()),
       [promise](const store::ApplyResult& result) { promise->set_value(result.status); },
-      /*internal=*/true, term);
+      {Claim::kOwn}, term);
   return Await(promise->get_future());
 }
 

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <system_error>
@@ -99,7 +100,9 @@ bool SpillFile::Open() {
 // for them. So this waits for the last few mebibytes, and starts writing the next.
 bool SpillFile::WriteBehind() {
   constexpr uint64_t kUnwrittenBytesMax = 4 << 20;
-  if (size_ - flushed_ < kUnwrittenBytesMax) return true;
+  constexpr uint64_t kOfAllFilesMax = 32 << 20;
+  const auto files = static_cast<uint64_t>(std::max(space_->files(), 1));
+  if (size_ - flushed_ < std::min(kUnwrittenBytesMax, kOfAllFilesMax / files)) return true;
   flushed_ = size_;
   const int result =
       sync_file_range(descriptor_, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
