@@ -18,8 +18,10 @@ void QuietWriters::Age(int64_t halvings) {
 
 void QuietWriters::OnWrite(Holder holder, uint64_t cost, Time now) {
   constexpr auto kHalfLife = std::chrono::milliseconds(250);
-  // A quiet writer that was seen is expected again for so long.
-  constexpr auto kExpected = std::chrono::seconds(3);
+  // Another client is expected again for so long. A connection may only look quiet because it has
+  // just begun, so it is expected for less.
+  constexpr auto kClientExpected = std::chrono::seconds(3);
+  constexpr auto kConnectionExpected = std::chrono::seconds(1);
   if (now - aged_ >= kHalfLife) {
     const int64_t halvings = (now - aged_) / kHalfLife;
     Age(halvings);
@@ -32,8 +34,11 @@ void QuietWriters::OnWrite(Holder holder, uint64_t cost, Time now) {
   }
   uint64_t& used = costs_[holder.connection % costs_.size()];
   used += cost;
-  if (std::exchange(last_client_, holder.client) != holder.client || 4 * used < average_)
-    around_until_ = now + kExpected;
+  if (std::exchange(last_client_, holder.client) != holder.client) {
+    around_until_ = now + kClientExpected;
+  } else if (4 * used < average_) {
+    around_until_ = std::max(around_until_, now + kConnectionExpected);
+  }
 }
 
 }  // namespace raftkv::server
