@@ -199,7 +199,7 @@ TEST(ScanSchedulerTest, LargeScansWaitWhileTooMuchIsUnsent) {
 }
 
 TEST(ScanSchedulerTest, PastALimitNewScansAreRefused) {
-  ScanDriver driver({.waiting_max = 5, .connection_waiting_max = 3});
+  ScanDriver driver({.waiting_max = 5, .connection_waiting_max = 3, .reserve_bytes = 0});
   driver.AddMany(3, 'a', /*connection=*/1, /*slices=*/1);
   const Status refusal = driver.Add('a', /*connection=*/1, /*slices=*/1);
   EXPECT_EQ(refusal, Status(Code::kUnavailable,
@@ -269,7 +269,8 @@ TEST(ScanSchedulerTest, EveryScanEndsWhateverTheLimits) {
 }
 
 TEST(ScansInSmallMemory, WaitForUnsentAnswersAndForOtherWork) {
-  ScanDriver driver({.shared_bytes = kScanMiB, .answer_bytes_max = 60 * kScanMiB});
+  ScanDriver driver(
+      {.shared_bytes = kScanMiB, .answer_bytes_max = 60 * kScanMiB, .reserve_bytes = 0});
   driver.deaf_connection = 1;
   driver.AddMany(1, 'a', 1, 50, kScanMiB);
   driver.Run();
@@ -286,7 +287,7 @@ TEST(ScansInSmallMemory, WaitForUnsentAnswersAndForOtherWork) {
 }
 
 TEST(ScansInSmallMemory, NewOnesWaitWhileThePoolIsFull) {
-  ScanDriver driver({.place_bytes_max = 20 * kScanMiB});
+  ScanDriver driver({.place_bytes_max = 20 * kScanMiB, .reserve_bytes = 0});
   driver.deaf_connection = 1;
   driver.AddMany(1, 'a', 1, 50, kScanMiB);
   driver.Run();
