@@ -163,8 +163,8 @@ def test_transactions_that_all_delete_the_same_key_dont_grow_a_full_prefix(make_
     [node] = make_cluster(1).start().nodes
     node.client.put(b"/queue/old", b"v")
     set_quota(node, "/queue/", "--keys=1")
-    calls = [auth.begin(node.client.channel, "KV/Txn", success=[op_delete(b"/queue/old"), op_put(b"/queue/%d" % n, b"v")])
-             for n in range(16)]
+    rotations = [[op_delete(b"/queue/old"), op_put(b"/queue/%d" % n, b"v")] for n in range(16)]
+    calls = [auth.begin(node.client.channel, "KV/Txn", success=operations) for operations in rotations]
     assert [call.code() for call in calls].count(grpc.StatusCode.OK) == 1
     assert node.client.prefix(b"/queue/", count_only=True).count == 1
 
