@@ -69,7 +69,7 @@ def test_a_full_prefix_refuses_growth_and_nothing_else(cluster):
     assert re.search(r" 3 +3 .* full .* /full/\n", raftkvctl([leader], "quota", "list"))
     assert re.search(r"Quotas\n.*\n.* full .* /full/\n", raftkvctl([leader], "usage", "/full/"))
     assert asked(leader, "usage", "/fullness")["quotas"] == []
-    assert "the quota on /full/ is full: 3 of 3 keys" in warnings(leader)
+    assert 'the quota on prefix "/full/" is full: 3 of 3 keys' in warnings(leader)
     metrics = follower.http_get("/metrics")[1].decode()
     for name, value in {"used_keys": 3, "used_bytes": 47, "max_keys": 3, "full": 1, "refused_total": 2}.items():
         assert re.search(rf'^raftkv_quota_{name}{{prefix="/full/",quota="\d+"}} {value}$', metrics, re.M), name
@@ -163,8 +163,9 @@ def test_transactions_that_all_delete_the_same_key_dont_grow_a_full_prefix(make_
     [node] = make_cluster(1).start().nodes
     node.client.put(b"/queue/old", b"v")
     set_quota(node, "/queue/", "--keys=1")
-    rotations = [[op_delete(b"/queue/old"), op_put(b"/queue/%d" % n, b"v")] for n in range(16)]
-    calls = [auth.begin(node.client.channel, "KV/Txn", success=operations) for operations in rotations]
+    txn = rpc.KVStub(node.client.channel).Txn
+    calls = [txn.future(rpc.TxnRequest(success=[op_delete(b"/queue/old"), op_put(b"/queue/%d" % n, b"v")]))
+             for n in range(16)]
     assert [call.code() for call in calls].count(grpc.StatusCode.OK) == 1
     assert node.client.prefix(b"/queue/", count_only=True).count == 1
 
@@ -241,7 +242,8 @@ def test_doctor_says_when_a_quota_will_be_full(cluster):
 
     def grow_and_ask():
         node.client.put(b"/soon/%d" % next(numbers), b"")
-        return [fact for fact in warnings(node) if fact.startswith("the quota on /soon/ will be full in about")]
+        beginning = 'the quota on prefix "/soon/" will be full in about'
+        return [fact for fact in warnings(node) if fact.startswith(beginning)]
 
     wait_until(grow_and_ask, "doctor looks ahead", 60, 1)
     use = quotas(node)["/soon/"]

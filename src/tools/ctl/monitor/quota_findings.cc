@@ -8,11 +8,17 @@
 
 #include "tools/ctl/monitor/overview.h"
 #include "tools/ctl/quotas/quota_report.h"
+#include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
 
 constexpr uint64_t kQuotaWarningSeconds = uint64_t{7} * 24 * 3600;
+
+// A bundle hides what follows the word "prefix" in quotes.
+std::string NameOfQuota(const raftkvpb::QuotaUse& use) {
+  return "the quota on prefix " + QuoteText(use.quota().prefix());
+}
 
 std::string QuotaForecast(const raftkvpb::QuotaUse& use) {
   return fmt::format(
@@ -22,7 +28,7 @@ std::string QuotaForecast(const raftkvpb::QuotaUse& use) {
 }
 
 std::optional<Finding> QuotaWarning(const raftkvpb::QuotaUse& use) {
-  const std::string name = "the quota on " + QuotaPrefixLabel(use.quota().prefix());
+  const std::string name = NameOfQuota(use);
   if (use.state() == raftkvpb::QuotaUse::COUNTING) {
     return Finding{Finding::Level::kWarning, "quotas", "the use of " + name + " is not known yet",
                    "The member is counting its keys, and enforces the quota only for those that it "
@@ -69,8 +75,7 @@ std::vector<Finding> JudgeQuotas(const raftkvpb::QuotasResponse& response) {
   std::string fact =
       with_room == 1 ? "1 quota has room" : fmt::format("{} quotas have room", with_room);
   if (first_full != nullptr)
-    fact +=
-        "; " + QuotaPrefixLabel(first_full->quota().prefix()) + " " + QuotaForecast(*first_full);
+    fact += "; " + NameOfQuota(*first_full) + " " + QuotaForecast(*first_full);
   if (lacks_rate) fact += "; it is too early to tell how fast the use grows";
   findings.push_back({Finding::Level::kOk, "quotas", fact, ""});
   return findings;
