@@ -59,6 +59,7 @@ def test_a_full_prefix_refuses_growth_and_nothing_else(cluster):
     set_quota(follower, "/full/", "--keys=3")
     for key in (b"/full/1", b"/full/2"):
         follower.client.put(key, b"v")
+    cluster.wait_converged()  # A member judges by the writes that it has applied.
     for node in cluster.nodes:
         assert 'prefix "/full/" is full' in refusal(node.client.put, b"/full/3", b"v")
     assert "raftkvctl quota set" in raftkvctl([follower], "put", "/full/3", "v", code=1)
