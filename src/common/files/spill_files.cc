@@ -97,10 +97,11 @@ bool SpillFile::Open() {
 }
 
 // Unwritten pages count against a container's memory limit, and a sync of the log may have to wait
-// for them. So this waits for the last few mebibytes, and starts writing the next.
+// for them. So this waits for the last few mebibytes, and starts writing the next. Many files
+// share that allowance.
 bool SpillFile::WriteBehind() {
   constexpr uint64_t kUnwrittenBytesMax = 4 << 20;
-  constexpr uint64_t kOfAllFilesMax = 32 << 20;
+  constexpr uint64_t kOfAllFilesMax = 8 << 20;
   const auto files = static_cast<uint64_t>(std::max(space_->files(), 1));
   if (size_ - flushed_ < std::min(kUnwrittenBytesMax, kOfAllFilesMax / files)) return true;
   flushed_ = size_;
