@@ -96,17 +96,18 @@ bool SpillFile::Open() {
   return descriptor_ >= 0 && unlink(path.c_str()) == 0;
 }
 
-// Unwritten pages count against a container's memory limit, and a sync of the log may have to wait
-// for them. So this waits for the last few mebibytes, and starts writing the next. Many files
-// share that allowance.
+// Unwritten pages count against a container's memory limit, and a sync of the log waits for all that
+// is on its way to the disk. So this waits for the last few mebibytes, and starts writing the next.
+// Many files share that allowance, and also wait for the next, so that their writes don't pile up.
 bool SpillFile::WriteBehind() {
   constexpr uint64_t kUnwrittenBytesMax = 4 << 20;
   constexpr uint64_t kOfAllFilesMax = 8 << 20;
-  const auto files = static_cast<uint64_t>(std::max(space_->files(), 1));
-  if (size_ - flushed_ < std::min(kUnwrittenBytesMax, kOfAllFilesMax / files)) return true;
+  const uint64_t share = kOfAllFilesMax / static_cast<uint64_t>(std::max(space_->files(), 1));
+  if (size_ - flushed_ < std::min(kUnwrittenBytesMax, share)) return true;
   flushed_ = size_;
-  const int result =
-      sync_file_range(descriptor_, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+  const unsigned after = share < kUnwrittenBytesMax ? SYNC_FILE_RANGE_WAIT_AFTER : 0;
+  const int result = sync_file_range(descriptor_, 0, 0,
+                                     SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | after);
   // Some sandboxes lack the call, which is no reason to refuse a read.
   return result == 0 || (errno != EIO && errno != ENOSPC);
 }
