@@ -81,13 +81,18 @@ def status_of(node):
 def test_deleting_ends_the_alarm(on_volume, value_bytes, deleted_groups, asks):
     node = on_volume(300, free_space_reserve_bytes=64 * _MIB)
 
-    def stays_full():
-        # The node frees the files of its log by itself, which may end the alarm once more.
-        fill(node, value_bytes, 400 * _MIB)
-        return log_is_freed(node) and free_bytes(node.data_dir) < 80 * _MIB
+    free = []
 
-    wait_until(stays_full, "the log is freed under the alarm", 60, poll_s=0.5)
-    assert "NOSPACE" in raftkvctl([node], "alarm", "list")
+    def stays_full():
+        # The node frees the files of its log by itself, and a merge gives back the room that it has taken.
+        # Either may end the alarm once more, so the free space must have come to rest.
+        fill(node, value_bytes, 400 * _MIB)
+        free.append(free_bytes(node.data_dir))
+        is_at_rest = len(free) >= 3 and max(free[-3:]) - min(free[-3:]) < _MIB // 4
+        return (is_at_rest and log_is_freed(node) and free[-1] < 80 * _MIB
+                and "NOSPACE" in raftkvctl([node], "alarm", "list"))
+
+    wait_until(stays_full, "the disk stays full under the alarm", 60, poll_s=0.5)
     # RocksDB keeps the files open that it has read from.
     node.client.hash_kv()
     kept, size = last_group(node), node.status().dbSize
