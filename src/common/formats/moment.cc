@@ -258,4 +258,10 @@ std::string FormatSpan(int64_t span_ms) {
   return fmt::format("{} days", span_ms / kDayMs);
 }
 
+std::string FormatForecast(double seconds) {
+  const double years = seconds * kSecondMs / kDayMs / 365;
+  if (years >= 2) return fmt::format("about {:.0f} years", years);
+  return "about " + FormatSpan(std::llround(seconds * kSecondMs));
+}
+
 }  // namespace raftkv

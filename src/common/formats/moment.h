@@ -37,5 +37,7 @@ std::string FormatMomentInUtc(int64_t time_ms);
 
 // Returns a rough text such as "8 s", "5 min", "3 h" or "12 days".
 std::string FormatSpan(int64_t span_ms);
+// Returns how far off something is, such as "about 3 h" or "about 5 years".
+std::string FormatForecast(double seconds);
 
 }  // namespace raftkv

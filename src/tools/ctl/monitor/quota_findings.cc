@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "common/formats/moment.h"
 #include "tools/ctl/monitor/overview.h"
 #include "tools/ctl/quotas/quota_report.h"
 #include "tools/support/text.h"
@@ -21,10 +22,11 @@ std::string NameOfQuota(const raftkvpb::QuotaUse& use) {
 }
 
 std::string QuotaForecast(const raftkvpb::QuotaUse& use) {
-  return fmt::format(
-      "will be full in {}, at the rate of the last {}", RoughSpan(use.full_in_seconds()),
-      use.measured_seconds() < 120 ? fmt::format("{} s", use.measured_seconds())
-                                   : fmt::format("{} minutes", use.measured_seconds() / 60));
+  return fmt::format("will be full in {}, at the rate of the last {}",
+                     FormatForecast(static_cast<double>(use.full_in_seconds())),
+                     use.measured_seconds() < 120
+                         ? fmt::format("{} s", use.measured_seconds())
+                         : fmt::format("{} minutes", use.measured_seconds() / 60));
 }
 
 std::optional<Finding> QuotaWarning(const raftkvpb::QuotaUse& use) {

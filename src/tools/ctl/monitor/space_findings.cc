@@ -33,12 +33,6 @@ struct Compactor {
   double levels_off_in_s = 0;  // the history may grow for so long
 };
 
-std::string RoughSpan(double seconds) {
-  if (seconds >= 730 * kSecondsADay)
-    return fmt::format("{:.0f} years", seconds / kSecondsADay / 365);
-  return FormatSpan(std::llround(seconds * 1000));
-}
-
 // Returns the member whose flags decide on compaction, or null if none has answered.
 const raftkvpb::MemberOverview* DecidingMember(const raftkvpb::OverviewResponse& overview) {
   const raftkvpb::MemberOverview* found = nullptr;
@@ -249,8 +243,8 @@ Finding CheckForecast(const raftkvpb::OverviewResponse& overview, const Growth& 
             ""};
   }
   const std::string fact =
-      fmt::format("{}the disk of {} will be full in about {}: {}", basis, NameOf(*forecast->member),
-                  RoughSpan(forecast->full_in_s), DescribeGrowth(*forecast, *growth));
+      fmt::format("{}the disk of {} will be full in {}: {}", basis, NameOf(*forecast->member),
+                  FormatForecast(forecast->full_in_s), DescribeGrowth(*forecast, *growth));
   if (forecast->full_in_s >= kWarnsWithinS) return {Finding::Level::kOk, kCheck, fact, ""};
   return {Finding::Level::kWarning, kCheck, fact, AdviceOnGrowth(*forecast, *growth)};
 }

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/formats/moment.h"
 #include "rules.grpc.pb.h"
 #include "tools/ctl/activity/report_formats.h"
 #include "tools/ctl/call.h"
@@ -58,27 +59,19 @@ std::string QuotaUseText(const raftkvpb::QuotaUse& use) {
                      HumanBytes(quota.max_bytes()));
 }
 
-std::string RoughSpan(uint64_t seconds) {
-  constexpr std::pair<uint64_t, const char*> kUnits[] = {
-      {86400, "days"}, {3600, "hours"}, {60, "minutes"}};
-  for (const auto& [unit, name] : kUnits) {
-    if (seconds >= 2 * unit) return fmt::format("about {} {}", (seconds + unit / 2) / unit, name);
-  }
-  return fmt::format("about {} s", seconds);
-}
-
 std::string QuotaTable(const raftkvpb::QuotasResponse& response) {
   std::vector<TableRow> rows = {
       {"QUOTA", "KEYS", "MAX KEYS", "SIZE", "MAX SIZE", "STATE", "FULL IN", "PREFIX"}};
   for (const raftkvpb::QuotaUse& use : response.quotas()) {
     const raftkvpb::Quota& quota = use.quota();
-    rows.push_back({std::to_string(quota.number()),
-                    use.has_keys() ? std::to_string(use.keys()) : "?",
-                    quota.has_max_keys() ? std::to_string(quota.max_keys()) : "",
-                    use.has_bytes() ? HumanBytes(use.bytes()) : "?",
-                    quota.has_max_bytes() ? HumanBytes(quota.max_bytes()) : "", QuotaStateText(use),
-                    use.has_full_in_seconds() ? RoughSpan(use.full_in_seconds()) : "",
-                    QuotaPrefixLabel(quota.prefix())});
+    rows.push_back(
+        {std::to_string(quota.number()), use.has_keys() ? std::to_string(use.keys()) : "?",
+         quota.has_max_keys() ? std::to_string(quota.max_keys()) : "",
+         use.has_bytes() ? HumanBytes(use.bytes()) : "?",
+         quota.has_max_bytes() ? HumanBytes(quota.max_bytes()) : "", QuotaStateText(use),
+         use.has_full_in_seconds() ? FormatForecast(static_cast<double>(use.full_in_seconds()))
+                                   : "",
+         QuotaPrefixLabel(quota.prefix())});
   }
   return EscapedTable(std::move(rows));
 }

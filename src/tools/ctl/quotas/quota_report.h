@@ -19,8 +19,6 @@ void KeepQuotasAround(const std::string& prefix, raftkvpb::QuotasResponse* respo
 std::string QuotaPrefixLabel(const std::string& prefix);
 // Returns a text such as "950 of 1000 keys, 20 kB of 1.0 MB".
 std::string QuotaUseText(const raftkvpb::QuotaUse& use);
-// Returns a text such as "about 3 hours".
-std::string RoughSpan(uint64_t seconds);
 // Returns lines with headings, and a final newline.
 std::string QuotaTable(const raftkvpb::QuotasResponse& response);
 nlohmann::ordered_json QuotasJson(const raftkvpb::QuotasResponse& response);
