@@ -10,7 +10,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -32,6 +34,7 @@
 #include "rpc/event_loop.h"
 #include "server/grpc/method_server.h"
 #include "server/peer/peer_codec.h"
+#include "server/replica/request_shares.h"
 #include "store/snapshot/snapshot_check.h"
 #include "store/store_harness.h"
 #include "wal/entry_codec.h"
@@ -384,6 +387,33 @@ class ServedGetWork : public ServedWork {
   }
 };
 
+// What fair shares cost a write that does not have to wait.
+class AdmissionWork : public Work {
+ public:
+  AdmissionWork() { write_.command = *SomePayload(); }
+
+  uint64_t Step() override {
+    using server::RequestShares;
+    std::array<RequestShares::Ticket, kBatch> tickets;
+    for (size_t i = 0; i < kBatch; ++i) {
+      ++write_.id;
+      const server::Claim claim{.holder = {.client = 1, .connection = i}};
+      const auto ticket = shares_.AdmitWrite(RequestShares::TakeMemory(&memory_, claim, write_));
+      if (!ticket || !shares_.BeginOrKeep(*ticket, &write_, now_)) std::abort();
+      tickets.at(i) = *ticket;
+    }
+    now_ += std::chrono::milliseconds(1);
+    for (const auto& ticket : tickets) shares_.EndWrite(ticket, /*has_failed=*/false, now_);
+    return kBatch;
+  }
+
+ private:
+  MemoryBudget memory_;
+  server::RequestShares shares_{{}, std::chrono::seconds(7), &memory_};
+  server::ReplicaWrite write_;
+  server::RequestShares::Time now_;
+};
+
 // A log with nothing in it.
 class LogWork : public Work {
  public:
@@ -516,6 +546,7 @@ std::unique_ptr<Work> Make() {
 }
 
 const std::map<std::string, std::function<std::unique_ptr<Work>()>> kCounted = {
+    {"admission", Make<AdmissionWork>},
     {"core", Make<CoreWork>},
     {"entry_codec", Make<EntryCodecWork>},
     {"log_append", Make<LogAppendWork>},

@@ -95,6 +95,13 @@ def _write(members: Members, load: Load, seconds: float, *arguments: str) -> tup
     return figures, result["ops"]
 
 
+def nobody(members: Members, load: Load) -> Figures:
+    """The quiet client is alone, which shows how low its figures can be on this machine."""
+    with _beside_quiet(members, Plan(load.quiet_seconds)) as (quiet, figures):
+        quiet.start()
+    return figures
+
+
 def large_writes(members: Members, load: Load) -> Figures:
     return _write(members, load, load.quiet_seconds + _OVERLAP_S, f"--clients={careless.CONNECTIONS}", "--keys=1000",
                   f"--value-bytes={_MB}")[0]
@@ -180,5 +187,5 @@ def filling(members: Members, load: Load) -> Figures:
 
 ROWS: dict[str, Callable[[Members, Load], Figures]] = {
     row.__name__.replace("_", "-"): row
-    for row in (large_writes, small_writes, mass_expiry, slow_readers, leaked_connections, filling)}
+    for row in (nobody, large_writes, small_writes, mass_expiry, slow_readers, leaked_connections, filling)}
 OPEN_FILES = {"leaked-connections": _OPEN_FILES}  # the members' limit, for the rows that have one

@@ -306,7 +306,7 @@ def test_overload_measures_every_row_and_removes_its_data(tmp_path):
     out = script("overload", "--scale=0.001", "--systems=raftkv", "--dir", tmp_path, timeout_s=190)
     rows = {title: float(figure.replace(",", ""))
             for title, figure in re.findall(r"^\| ([\w-]+: .+) \| ([\d,.]+) \|$", out, re.MULTILINE)}
-    assert len(rows) == 92 and not list(tmp_path.iterdir()), out
+    assert len(rows) == 100 and not list(tmp_path.iterdir()), out
     for title in ("delete: CPU of the leader, s", "expiry: peak memory, MiB", "burst: slowest renewal, s"):
         assert rows[title] > 0, out
     for row, achieved in {"large-writes": "puts per second", "small-writes": "puts per second",
@@ -314,6 +314,7 @@ def test_overload_measures_every_row_and_removes_its_data(tmp_path):
                           "leaked-connections": "connections held at the end", "filling": "MB stored"}.items():
         assert rows[f"{row}: careless {achieved}"] > 0, out
         assert 0 < rows[f"{row}: quiet median, ms"] <= rows[f"{row}: quiet p99, ms"], out
+    assert 0 < rows["nobody: quiet median, ms"] <= rows["nobody: quiet p99, ms"], out
     assert rows["leaked-connections: careless connections held at the end"] < 3 * 1024, out
 
 
