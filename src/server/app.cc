@@ -167,7 +167,7 @@ bool App::WaitUntilWorking() {
     const auto answer = std::make_shared<std::promise<bool>>();
     std::future<bool> works = answer->get_future();
     member_->raft_loop().ReadBarrier(
-        [answer](const Status& status) { answer->set_value(status.ok()); }, {}, /*internal=*/true);
+        [answer](const Status& status) { answer->set_value(status.ok()); }, {}, {Claim::kOwn});
     while (works.wait_for(kPause) != std::future_status::ready) {
       if (stop_.stop_requested()) return false;
     }

@@ -132,7 +132,7 @@ class LoopNode {
   std::future<Status> Read(milliseconds timeout = {}, ReadNeeds needs = ReadNeeds::kEverything) {
     auto promise = std::make_shared<std::promise<Status>>();
     loop_->ReadBarrier([promise](Status status) { promise->set_value(std::move(status)); }, timeout,
-                       /*internal=*/false, needs);
+                       Claim::ForRead(needs), needs);
     return promise->get_future();
   }
 

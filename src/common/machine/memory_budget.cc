@@ -42,12 +42,10 @@ void MemoryBudget::Attribute(Holder holder, int64_t bytes) {
 }
 
 bool MemoryBudget::TakeReserve(Holder holder, uint64_t bytes) {
-  const MutexLock lock(&shares_mutex_);
   // The reserve is not set aside, so the memory must really be free.
-  if (!shares_.MayUseReserve(holder, bytes, reserve_bytes(), reserve_used_) ||
-      bytes > HeadroomBytes()) {
-    return false;
-  }
+  if (bytes > HeadroomBytes()) return false;
+  const MutexLock lock(&shares_mutex_);
+  if (!shares_.MayUseReserve(holder, bytes, reserve_bytes(), reserve_used_)) return false;
   reserve_used_ += bytes;
   shares_.Add(holder, bytes);
   return true;

@@ -14,6 +14,11 @@ struct Holder {
   auto operator<=>(const Holder&) const = default;
 };
 
+// Returns the host of an address such as "10.0.0.1:2379" or "[::1]:2379".
+inline std::string_view WithoutPort(std::string_view address) {
+  return address.substr(0, address.rfind(':'));
+}
+
 // Returns the key of a client, which is a user, else a certificate's name, else a host. `host` has no
 // port. The key is the same at every member, and never 0.
 inline uint64_t ClientKey(std::string_view user, std::string_view certificate,

@@ -6,6 +6,7 @@
 // hold the most are refused first, and nothing has to be taken away from them.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <unordered_map>
@@ -52,6 +53,21 @@ class ShareLedger {
 
   std::unordered_map<uint64_t, Account> accounts_;  // only of those that hold something
   uint64_t total_ = 0;
+};
+
+// Tells how much of a reserve is taken, for a resource whose capacity changes and is not known.
+class ReserveGauge {
+ public:
+  // Reports that so much in all has fitted without the reserve.
+  void OnFit(uint64_t in_use) { fitted_ = in_use; }
+  // Returns how much of `in_use` is beyond what has fitted.
+  uint64_t Taken(uint64_t in_use) {
+    fitted_ = std::min(fitted_, in_use);
+    return in_use - fitted_;
+  }
+
+ private:
+  uint64_t fitted_ = 0;
 };
 
 }  // namespace raftkv

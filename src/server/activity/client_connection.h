@@ -30,7 +30,7 @@ class ClientConnection {
       : number_(number),
         address_(std::move(address)),
         certificate_(certificate.substr(0, kNameBytesMax)),
-        key_without_user_(ClientKey({}, certificate, address_.substr(0, address_.rfind(':')))) {}
+        key_without_user_(ClientKey({}, certificate, WithoutPort(address_))) {}
   ~ClientConnection() {
     if (counts_ != nullptr) --counts_->connections;
   }

@@ -4,11 +4,13 @@
 #include <functional>
 #include <utility>
 
+#include "common/shares/holder.h"
+
 namespace raftkv::server {
 
 std::shared_ptr<ClientCounts> ClientTable::Find(const raftkvpb::ClientName& name) {
-  Rows::key_type key{name.address().substr(0, name.address().rfind(':')), name.user(),
-                     name.certificate(), name.program()};
+  Rows::key_type key{std::string(WithoutPort(name.address())), name.user(), name.certificate(),
+                     name.program()};
   if (rows_.size() >= kClientsMax && !rows_.contains(key)) key = {kOthers};
   Row& row = rows_[std::move(key)];
   row.last_found = ++finds_;

@@ -7,7 +7,7 @@ namespace raftkv::server {
 std::unique_ptr<CallPacer> RateLimiter::Pace(rpc::EventLoop* loop, const Credentials& credentials) {
   return std::make_unique<CallPacer>(
       this, loop,
-      rpc::ConnectionOwner{.host = credentials.address.substr(0, credentials.address.rfind(':')),
+      rpc::ConnectionOwner{.host = std::string(WithoutPort(credentials.address)),
                            .certificate = credentials.certificate_name,
                            .user = credentials.empty() ? "" : find_user_(credentials)});
 }

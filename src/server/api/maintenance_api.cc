@@ -102,7 +102,7 @@ void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestCont
     }
     done(std::move(status), std::move(response));
   };
-  parts_.raft_loop->ReadBarrier(list, {}, /*internal=*/false, ReadNeeds::kSettings);
+  parts_.raft_loop->ReadBarrier(list, {}, {Claim::kVital}, ReadNeeds::kSettings);
 }
 
 void MaintenanceApi::MoveLeader(etcdserverpb::MoveLeaderRequest request,
@@ -209,7 +209,7 @@ void MaintenanceApi::Snapshot(const etcdserverpb::SnapshotRequest& request,
       [this, send](const raftkv::Status& barrier) {
         parts_.admin->Post([send, is_confirmed = barrier.ok()] { send(is_confirmed); });
       },
-      kBackupElectionTimeouts * ready_timeout_, /*internal=*/true);
+      kBackupElectionTimeouts * ready_timeout_, {Claim::kOwn});
 }
 
 raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& request,

@@ -40,7 +40,8 @@ void RequestPath::Barrier(ReadNeeds needs, std::function<void(Status)> done,
                       [done](store::ApplyResult&& result) { done(std::move(result.status)); },
                       {Claim::kOwn});
   };
-  raft_loop_->ReadBarrier(std::move(raise_if_awaited), timeout, /*internal=*/false, needs, holder);
+  raft_loop_->ReadBarrier(std::move(raise_if_awaited), timeout, Claim::ForRead(needs, holder),
+                          needs);
 }
 
 Status RequestPath::CheckApplicable(store::CommandType type, std::string_view command) {

@@ -221,8 +221,7 @@ void RequestPath::Read(bool serializable, Reading<Response> reading) {
   if (rpc::EventLoop* const loop = rpc::EventLoop::OfClients()) {
     raft_loop_->ReadBarrierOn(loop, std::move(ready), holder);
   } else {
-    raft_loop_->ReadBarrier(std::move(ready), {}, /*internal=*/false, ReadNeeds::kEverything,
-                            holder);
+    raft_loop_->ReadBarrier(std::move(ready), {}, {Claim::kClient, holder});
   }
 }
 

@@ -125,7 +125,7 @@ void LeaseLoop::AskQuorum(ReadNeeds needs, std::chrono::milliseconds timeout,
                           std::function<void(const Status&)> done) {
   raft_loop_->ReadBarrier([this, done = std::move(done)](
                               const Status& status) { Post([done, status] { done(status); }); },
-                          timeout, /*internal=*/true, needs);
+                          timeout, {Claim::kOwn}, needs);
 }
 
 void LeaseLoop::Propose(Term term, store::CommandType type, const std::string& body,

@@ -209,10 +209,11 @@ RaftLoop::ReadCallback RaftLoop::EndingRead(const Ticket& ticket, ReadCallback r
   };
 }
 
-void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout, bool internal,
-                           ReadNeeds needs, Holder holder) {
-  if (const Health now = health(); now.is_stuck() && !internal) return ready(ErrorFor(now));
-  const auto ticket = AdmitRead(internal ? Claim{Claim::kOwn} : Claim::ForRead(needs, holder));
+void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout,
+                           const Claim& claim, ReadNeeds needs) {
+  if (const Health now = health(); now.is_stuck() && claim.kind != Claim::kOwn)
+    return ready(ErrorFor(now));
+  const auto ticket = AdmitRead(claim);
   if (!ticket) return ready(ErrTooManyRequests());
   ReplicaRead read;
   read.needs = needs;

@@ -106,10 +106,8 @@ class RaftLoop final : private ReplicaIo {
 
   // Calls `ready` on the raft thread: with OK when a read of the local state is linearizable (Raft
   // thesis, 6.4), or with the reason why it can't be. A `timeout` of 0 means the request timeout.
-  // `internal` marks a read of the member itself, which is never refused.
   void ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout = {},
-                   bool internal = false, ReadNeeds needs = ReadNeeds::kEverything,
-                   Holder holder = {});
+                   const Claim& claim = {}, ReadNeeds needs = ReadNeeds::kEverything);
 
   // Does the same for a call on the thread of `loop`, and calls `ready` there. All such calls of one
   // round cost the raft thread as much as one.

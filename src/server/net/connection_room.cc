@@ -40,8 +40,7 @@ ConnectionRoom::Tenant::Tenant(std::shared_ptr<ConnectionRoom> room, ConnectionL
       socket_(socket),
       is_beyond_limit_(!limit->Allows(socket)),
       memory_(limit->memory(), MemoryBudget::kClients) {
-  const std::string address = rpc::AddressOf(socket);
-  owner_.host = address.substr(0, address.rfind(':'));
+  owner_.host = WithoutPort(rpc::AddressOf(socket));
   usage = &use;
   host_key = client_key = ClientKey({}, {}, owner_.host);
 }

@@ -24,9 +24,7 @@ class ThreadedMemberView final : public LocalMember {
   void SetFeatureLevel(uint32_t level) override { raft_.SetFeatureLevel(level); }
   void LimitWrites(uint64_t bytes) override { raft_.LimitWrites(bytes); }
   void CutLog(Index index) override { raft_.CutLog(index); }
-  void ReadBarrier(Done done) override {
-    raft_.ReadBarrier(std::move(done), {}, /*internal=*/true);
-  }
+  void ReadBarrier(Done done) override { raft_.ReadBarrier(std::move(done), {}, {Claim::kOwn}); }
   void TransferLeadership(NodeId to) override {
     raft_.TransferLeadership(to, [](const Status& /*tried_again_later*/) {});
   }

@@ -119,7 +119,7 @@ bool RecoveryWatch::ConfirmMajority() {
   std::future<bool> result = passed->get_future();
   member_->raft_loop().ReadBarrier(
       [passed](const Status& status) { passed->set_value(status.ok()); }, std::chrono::seconds(2),
-      /*internal=*/true);
+      {Claim::kOwn});
   while (result.wait_for(std::chrono::milliseconds(50)) != std::future_status::ready) {
     if (stop_.stop_requested()) return false;
   }

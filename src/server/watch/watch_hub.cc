@@ -79,11 +79,10 @@ Status WatchHub::CheckMemory(Holder holder, size_t bytes) {
   const size_t most = budget.limit_bytes() / 8;
   if (used + bytes <= budget.ForWatches(UINT64_MAX) ||
       (used + bytes <= most && bytes <= budget.SpareBytes())) {
-    bytes_that_fit_ = used + bytes;
+    reserve_.OnFit(used + bytes);
     return Status::Ok();
   }
-  bytes_that_fit_ = std::min(bytes_that_fit_, used);
-  if (bytes_.MayUseReserve(holder, bytes, ShareLedger::ReserveFor(most), used - bytes_that_fit_) &&
+  if (bytes_.MayUseReserve(holder, bytes, ShareLedger::ReserveFor(most), reserve_.Taken(used)) &&
       bytes <= budget.HeadroomBytes()) {
     return Status::Ok();
   }

@@ -242,9 +242,9 @@ class WatchHub {
   std::deque<WatchStream*> awaiting_chunk_memory_;
   Progress progress_;  // streams by when they are due
   size_t watches_ = 0;
-  ShareLedger weights_;        // of the watches
-  ShareLedger bytes_;          // of the watches and streams
-  size_t bytes_that_fit_ = 0;  // any more of those were taken from the reserve
+  ShareLedger weights_;   // of the watches
+  ShareLedger bytes_;     // of the watches and streams
+  ReserveGauge reserve_;  // of those bytes
   uint64_t refused_ = 0;
   size_t blocked_ = 0;
   uint64_t events_ = 0;

@@ -1,6 +1,5 @@
 #include "server/api/admission/lease_room.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace raftkv::server {
@@ -13,12 +12,11 @@ bool LeaseRoom::Take(uint64_t client, uint64_t bytes) {
   const MutexLock lock(&mutex_);
   const uint64_t used = budget_->used(MemoryBudget::kLeases);
   if (budget_->TryTake(MemoryBudget::kLeases, bytes, MemoryBudget::kCall)) {
-    bytes_that_fit_ = used + bytes;
+    reserve_.OnFit(used + bytes);
     if (grants_[0].total() >= 2 * reserve) grants_[1] = std::exchange(grants_[0], {});
   } else {
-    bytes_that_fit_ = std::min(bytes_that_fit_, used);
     if (!grants_[0].MayUseReserve(holder, bytes + grants_[1].OfClient(client), reserve,
-                                  used - bytes_that_fit_)) {
+                                  reserve_.Taken(used))) {
       budget_->CountRefusal(MemoryBudget::kLeases);
       return false;
     }

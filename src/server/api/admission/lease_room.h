@@ -26,7 +26,7 @@ class LeaseRoom {
   Mutex mutex_;
   // When the first has counted enough, it replaces the second.
   std::array<ShareLedger, 2> grants_ RAFTKV_GUARDED_BY(mutex_);
-  uint64_t bytes_that_fit_ RAFTKV_GUARDED_BY(mutex_) = 0;  // any more were taken from the reserve
+  ReserveGauge reserve_ RAFTKV_GUARDED_BY(mutex_);
 };
 
 }  // namespace raftkv::server
