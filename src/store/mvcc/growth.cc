@@ -11,6 +11,21 @@
 
 namespace raftkv::store {
 
+namespace {
+
+// Adds the puts of all branches.
+void ListPuts(const etcdserverpb::TxnRequest& request,
+              std::vector<const etcdserverpb::PutRequest*>* puts) {
+  for (const auto* branch : {&request.success(), &request.failure()}) {
+    for (const etcdserverpb::RequestOp& op : *branch) {
+      if (op.has_request_put()) puts->push_back(&op.request_put());
+      if (op.has_request_txn()) ListPuts(op.request_txn(), puts);
+    }
+  }
+}
+
+}  // namespace
+
 // A put that keeps the value fails unless its key exists, so it never adds anything.
 void AddMostGrowth(const etcdserverpb::PutRequest& request, PrefixChanges* growth) {
   if (request.ignore_value()) return;
@@ -18,12 +33,9 @@ void AddMostGrowth(const etcdserverpb::PutRequest& request, PrefixChanges* growt
 }
 
 void AddMostGrowth(const etcdserverpb::TxnRequest& request, PrefixChanges* growth) {
-  for (const auto* branch : {&request.success(), &request.failure()}) {
-    for (const etcdserverpb::RequestOp& op : *branch) {
-      if (op.has_request_put()) AddMostGrowth(op.request_put(), growth);
-      if (op.has_request_txn()) AddMostGrowth(op.request_txn(), growth);
-    }
-  }
+  std::vector<const etcdserverpb::PutRequest*> puts;
+  ListPuts(request, &puts);
+  for (const etcdserverpb::PutRequest* put : puts) AddMostGrowth(*put, growth);
 }
 
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::PutRequest& request,
@@ -33,7 +45,7 @@ Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::P
   RAFTKV_RETURN_IF_ERROR(view->GetWithoutValue(request.key(), bounds.revision, &replaced));
   KeysAndBytes change = KeysAndBytes::OfKey(request.key(), request.value().size());
   if (replaced) change += -KeysAndBytes::OfKey(request.key(), replaced->value_bytes());
-  growth->Add(request.key(), change);
+  if (growth != nullptr) growth->Add(request.key(), change);
   if (gross != nullptr && change.bytes > 0) gross->Add(request.key(), change);
   return Status::Ok();
 }
@@ -47,12 +59,16 @@ Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::T
   for (const etcdserverpb::RequestOp* op : taken) {
     if (op->has_request_put()) {
       put_keys.insert(op->request_put().key());
-      RAFTKV_RETURN_IF_ERROR(AddGrowth(view, bounds, op->request_put(), growth, gross));
+      RAFTKV_RETURN_IF_ERROR(AddGrowth(view, bounds, op->request_put(), growth));
     } else if (op->has_request_delete_range()) {
       const etcdserverpb::DeleteRangeRequest& deletion = op->request_delete_range();
       deletes.push_back(KeyRange::Of(deletion.key(), deletion.range_end()));
     }
   }
+  std::vector<const etcdserverpb::PutRequest*> puts;
+  if (gross != nullptr) ListPuts(request, &puts);
+  for (const etcdserverpb::PutRequest* put : puts)
+    RAFTKV_RETURN_IF_ERROR(AddGrowth(view, bounds, *put, /*growth=*/nullptr, gross));
   // Deletes may overlap. In this order, a key that is not above the last one was counted already.
   std::ranges::sort(deletes, {}, &KeyRange::key);
   std::string last;

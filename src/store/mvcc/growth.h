@@ -17,7 +17,8 @@ void AddMostGrowth(const etcdserverpb::TxnRequest& request, PrefixChanges* growt
 
 // Adds what a request would change if it were applied to the state in `view`. Only the branches that a
 // transaction would take count, and its deletes are set against its puts. `gross` gets only what keys
-// grow by, and may be null.
+// grow by, but in all branches, because a compare may come out otherwise by the time that the request
+// is applied. It may be null.
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::PutRequest& request,
                  PrefixChanges* growth, PrefixChanges* gross = nullptr);
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::TxnRequest& request,

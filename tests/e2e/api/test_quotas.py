@@ -37,6 +37,12 @@ def quotas(node, *flags):
     return {each["quota"]["prefix_text"]: each for each in wait_until(counted, "the keys are counted")[0]}
 
 
+def usage(node, *words):
+    """Asks again if a busy member has not responded in time."""
+    return wait_until(lambda: (done := run_raftkvctl([node], "usage", *words)).returncode == 0 and done.stdout.decode(),
+                      "all members respond")
+
+
 def refusal(function, *args, **kwargs):
     code, text = error_of(function, *args, **kwargs)
     assert code == grpc.StatusCode.RESOURCE_EXHAUSTED and text.startswith("raftkv: quota exceeded"), text
@@ -68,8 +74,8 @@ def test_a_full_prefix_refuses_growth_and_nothing_else(cluster):
     assert raftkvctl([leader], "alarm", "list") == ""
 
     assert re.search(r" 3 +3 .* full .* /full/\n", raftkvctl([leader], "quota", "list"))
-    assert re.search(r"Quotas\n.*\n.* full .* /full/\n", raftkvctl([leader], "usage", "/full/"))
-    assert asked(leader, "usage", "/fullness")["quotas"] == []
+    assert re.search(r"Quotas\n.*\n.* full .* /full/\n", usage(leader, "/full/"))
+    assert json.loads(usage(leader, "/fullness", "-w", "json"))["quotas"] == []
     assert 'the quota on prefix "/full/" is full: 3 of 3 keys' in warnings(leader)
     metrics = follower.http_get("/metrics")[1].decode()
     for name, value in {"used_keys": 3, "used_bytes": 47, "max_keys": 3, "full": 1, "refused_total": 2}.items():
@@ -171,6 +177,33 @@ def test_transactions_that_all_delete_the_same_key_dont_grow_a_full_prefix(make_
     assert node.client.prefix(b"/queue/", count_only=True).count == 1
 
 
+def test_transactions_whose_compares_come_true_later_stop_soon_above_the_limit(make_cluster):
+    [node] = make_cluster(1).start().nodes
+    for number in range(20):
+        node.client.put(b"/late/old%d" % number, b"v")
+    set_quota(node, "/late/", "--keys=20")
+    stub = rpc.KVStub(node.client.channel)
+    for number in range(40):
+        # The transaction is judged while the put before it is still on its way through the log.
+        flag = b"%d" % number
+        calls = [stub.Put.future(rpc.PutRequest(key=b"flag", value=flag)),
+                 stub.Txn.future(rpc.TxnRequest(compare=[rpc.Compare(key=b"flag", target=rpc.Compare.VALUE, value=flag)],
+                                                success=[op_put(b"/late/" + flag, b"v")]))]
+        assert {call.code() for call in calls} <= {grpc.StatusCode.OK, grpc.StatusCode.RESOURCE_EXHAUSTED}
+    assert node.client.prefix(b"/late/", count_only=True).count <= 22  # 5% more, and the write that passes that
+
+
+def test_transactions_that_change_each_others_branch_stop_at_the_limit(make_cluster):
+    [node] = make_cluster(1).start().nodes
+    txn = rpc.KVStub(node.client.channel).Txn
+    for flag in (b"flag%d" % number for number in range(10)):
+        set_quota(node, f"/{flag.decode()}/", "--keys=10")
+        calls = [txn.future(rpc.TxnRequest(compare=[is_absent(flag)], success=[op_put(flag, b"")],
+                                           failure=[op_put(b"/%s/%d" % (flag, n), b"v")])) for n in range(100)]
+        assert {call.code() for call in calls} == {grpc.StatusCode.OK, grpc.StatusCode.RESOURCE_EXHAUSTED}
+        assert node.client.prefix(b"/%s/" % flag, count_only=True).count == 10
+
+
 def test_nested_binary_and_warning_quotas(make_cluster):
     [node] = make_cluster(1).start().nodes
     set_quota(node, "", "--keys=4")
@@ -183,6 +216,7 @@ def test_nested_binary_and_warning_quotas(make_cluster):
     node.client.put(b"b", b"v")
     assert 'prefix "" is full' in refusal(node.client.put, b"a3", b"v")
     assert (quotas(node)["a"]["state"], quotas(node)["a"]["refused"]) == ("FULL", 0)
+    set_quota(node, "b", "--bytes=1")  # The warning needs the count.
     assert "full already" in run_raftkvctl([node], "quota", "set", "b", "--bytes=1").stderr.decode()
 
     set_quota(node, "c", "--bytes=1.5 GiB", "--keys=1e6")

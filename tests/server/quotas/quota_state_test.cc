@@ -143,6 +143,15 @@ TEST_F(QuotaStateTest, TheLowestAndTheHighestLimitWork) {
   EXPECT_EQ(state_.Judge({1, 1}), kAdmit);
 }
 
+TEST_F(QuotaStateTest, ADeleteCountsOnlyIfNoWriteHasEndedSinceItWasMeasured) {
+  SetLimits(1, {});
+  Use(1, 5);
+  state_.Reserve({1, 5});
+  state_.Release({1, 5}, /*number=*/7);
+  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}, /*measured_at=*/6), QuotaVerdict::kWait);
+  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}, /*measured_at=*/7), kAdmit);
+}
+
 TEST_F(QuotaStateTest, ForetellsTheFirstLimitFromTheLastMinutes) {
   SetLimits(10'000, 1'000'000);
   Use(0, 0);

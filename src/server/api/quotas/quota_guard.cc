@@ -29,6 +29,7 @@ struct QuotaGuard::Check {
   Then then;
   Clock::time_point began = Clock::now();
   bool has_caught_up = false;
+  uint64_t measured_at = 0;
   std::optional<store::PrefixChanges> growth;
   std::optional<store::PrefixChanges> gross;
 };
@@ -44,7 +45,8 @@ template <typename Request>
 std::optional<QuotaClaim> QuotaGuard::ClaimAtOnce(const Request& request) {
   store::PrefixChanges growth = ledger_.NoGrowth();
   store::AddMostGrowth(request, &growth);
-  QuotaLedger::Decision decision = ledger_.Decide(growth, growth, /*is_final=*/false, Clock::now());
+  QuotaLedger::Decision decision =
+      ledger_.Decide(growth, growth, /*measured_at=*/0, /*is_final=*/false, Clock::now());
   if (decision.verdict != QuotaVerdict::kAdmit) return std::nullopt;
   return std::move(decision.claim);
 }
@@ -77,6 +79,7 @@ void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
   origin.unsent_answer = nullptr;
   origin.encoded_keys = nullptr;
   const auto measure = [this, check](const store::MayGoOn& may_go_on) -> Status {
+    check->measured_at = ledger_.last_release();
     store::PrefixChanges* const growth = &check->growth.emplace(ledger_.NoGrowth());
     store::PrefixChanges* const gross = &check->gross.emplace(*growth);
     if (check->context.session.present()) {
@@ -96,7 +99,7 @@ void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
 void QuotaGuard::Decide(const std::shared_ptr<Check>& check) {
   const Clock::time_point now = Clock::now();
   QuotaLedger::Decision decision =
-      ledger_.Decide(*check->growth, *check->gross, check->has_caught_up, now);
+      ledger_.Decide(*check->growth, *check->gross, check->measured_at, check->has_caught_up, now);
   switch (decision.verdict) {
     case QuotaVerdict::kAdmit:
       return check->then(std::move(decision.claim));

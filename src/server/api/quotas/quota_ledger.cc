@@ -44,9 +44,14 @@ store::PrefixChanges QuotaLedger::NoGrowth() {
   return store::PrefixChanges(prefixes_);
 }
 
+uint64_t QuotaLedger::last_release() {
+  const MutexLock lock(&mutex_);
+  return last_release_;
+}
+
 QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth,
-                                          const store::PrefixChanges& gross, bool is_final,
-                                          Time now) {
+                                          const store::PrefixChanges& gross, uint64_t measured_at,
+                                          bool is_final, Time now) {
   Decision decision;
   const MutexLock lock(&mutex_);
   FollowRules();
@@ -59,7 +64,7 @@ QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth,
     if (found == states_.end()) continue;
     QuotaState* const state = found->second.get();
     Observe(state, now);
-    decision.verdict = std::max(decision.verdict, state->Judge(sum, added));
+    decision.verdict = std::max(decision.verdict, state->Judge(sum, added, measured_at));
     if (decision.verdict == QuotaVerdict::kRefuse)
       return {.verdict = QuotaVerdict::kRefuse,
               .refusal = is_final ? state->Refuse(state->Counted(sum, added)) : Status()};
@@ -72,7 +77,8 @@ QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth,
 
 void QuotaLedger::Release(const QuotaClaim& claim) {
   const MutexLock lock(&mutex_);
-  for (const auto& [state, sum] : claim) state->Release(sum);
+  ++last_release_;
+  for (const auto& [state, sum] : claim) state->Release(sum, last_release_);
 }
 
 std::vector<QuotaLedger::News> QuotaLedger::Step(Time now) {

@@ -38,9 +38,11 @@ class QuotaLedger {
 
   // Returns what collects a write's growth under the present quotas.
   store::PrefixChanges NoGrowth();
+  // Returns the number of the last release. Call it before a write is measured.
+  uint64_t last_release();
   // Judges a write, as QuotaState::Judge does. Only a refusal that `is_final` is counted, and can close a prefix.
   Decision Decide(const store::PrefixChanges& growth, const store::PrefixChanges& gross,
-                  bool is_final, Time now);
+                  uint64_t measured_at, bool is_final, Time now);
   // Call this when the write has its result.
   void Release(const QuotaClaim& claim);
 
@@ -56,6 +58,7 @@ class QuotaLedger {
 
   Mutex mutex_;
   uint64_t stamp_ RAFTKV_GUARDED_BY(mutex_) = 0;
+  uint64_t last_release_ RAFTKV_GUARDED_BY(mutex_) = 0;
   std::map<std::string, std::shared_ptr<QuotaState>> states_ RAFTKV_GUARDED_BY(mutex_);
   std::shared_ptr<const store::PrefixSet> prefixes_ RAFTKV_GUARDED_BY(mutex_) =
       std::make_shared<const store::PrefixSet>(std::vector<std::string>());

@@ -73,11 +73,12 @@ store::KeysAndBytes QuotaState::Counted(store::KeysAndBytes growth,
   return is_far ? gross : growth;
 }
 
-QuotaVerdict QuotaState::Judge(store::KeysAndBytes growth, store::KeysAndBytes gross) const {
+QuotaVerdict QuotaState::Judge(store::KeysAndBytes growth, store::KeysAndBytes gross,
+                               uint64_t measured_at) const {
   if (rule_.warn_only() || OnlyGrowth(gross) == store::KeysAndBytes()) return QuotaVerdict::kAdmit;
   if (!Fits(count_.use, Counted(growth, gross))) return QuotaVerdict::kRefuse;
   if (counting_since_ && now_ - *counting_since_ < kCountPatience) return QuotaVerdict::kWait;
-  const bool is_alone = in_progress_ == store::KeysAndBytes();
+  const bool is_alone = in_progress_ == store::KeysAndBytes() && last_release_ <= measured_at;
   return is_alone || Fits(count_.use + in_progress_, gross) ? QuotaVerdict::kAdmit
                                                             : QuotaVerdict::kWait;
 }

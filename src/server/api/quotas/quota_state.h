@@ -43,16 +43,22 @@ class QuotaState {
   // Takes note of the present use. Call this before the functions below.
   void Observe(const store::PrefixCounts::Count& count, Time now);
 
-  // `gross` is the growth without what the same write deletes or shrinks. Several writes may count on
-  // deleting the same key, so those that fit only that way go one at a time.
-  QuotaVerdict Judge(store::KeysAndBytes growth, store::KeysAndBytes gross) const;
+  // `gross` is the most that the write can add, whatever it finds to delete and whichever branch it
+  // takes. Both depend on other writes, so those that fit only by `growth` go one at a time.
+  // `measured_at` is the number of the last release before the write was measured.
+  QuotaVerdict Judge(store::KeysAndBytes growth, store::KeysAndBytes gross,
+                     uint64_t measured_at = UINT64_MAX) const;
   QuotaVerdict Judge(store::KeysAndBytes growth) const { return Judge(growth, growth); }
-  // Returns which of the two counts. Writes at different members can still count on the same delete,
-  // so deletes count for nothing once the use is a margin above the limit.
+  // Returns which of the two counts. Writes at other members, or to keys outside the prefix, can still
+  // make `growth` wrong. So only `gross` counts once the use is a margin above the limit.
   store::KeysAndBytes Counted(store::KeysAndBytes growth, store::KeysAndBytes gross) const;
   // Counts a write that is proposed, until it is released. It frees no room before it is applied.
   void Reserve(store::KeysAndBytes growth) { in_progress_ += OnlyGrowth(growth); }
-  void Release(store::KeysAndBytes growth) { in_progress_ += -OnlyGrowth(growth); }
+  // The numbers of releases must ascend.
+  void Release(store::KeysAndBytes growth, uint64_t number = 0) {
+    in_progress_ += -OnlyGrowth(growth);
+    last_release_ = number;
+  }
   // Takes note that a write is refused, and returns the error for its client.
   Status Refuse(store::KeysAndBytes growth);
 
@@ -97,6 +103,7 @@ class QuotaState {
   std::optional<int64_t> lowest_bytes_;
   std::optional<int64_t> lowest_keys_;
   store::KeysAndBytes in_progress_;
+  uint64_t last_release_ = 0;
   uint64_t refused_ = 0;
   std::deque<Sample> samples_;  // the oldest first
   bool was_told_full_ = false;
