@@ -204,6 +204,7 @@ TEST_F(DumpSalvageTest, WithoutAProvenStateWhatIsLeftOfTheKeysIsSaid) {
                                           "to the last may be missing, or show "
                                           "an older version, or be there though deleted")));
   EXPECT_THAT(result.text, HasSubstr(R"("family":"kv","state":"missing")"));
+  EXPECT_THAT(result.text, HasSubstr("quotas or limits on clients, they may be lost"));
 }
 
 TEST_F(DumpSalvageTest, UsersAndRolesAreKeptIfAllAreThere) {

@@ -130,6 +130,19 @@ class RecordMerge {
     return Status::Ok();
   }
 
+  // Nothing counts the rules, so a gap may hide all of them, or none.
+  Status NoteHiddenRules() {
+    if (base_.is_etcd || !base_.HasGapIn(store::kRuleKind)) return Status::Ok();
+    const Cursor cursor = sources_.front()->Read(KeySpan::OfKind(store::kRuleKind));
+    RAFTKV_ASSIGN_OR_RETURN(const FoundRecord* const first, cursor->Next());
+    if (first != nullptr) return Status::Ok();  // CopyKind reports the loss
+    const std::string what =
+        "if the cluster had quotas or limits on clients, they may be lost; check them with "
+        "'raftkvctl quota list' and 'raftkvctl limit list'";
+    draft_->losses.Note(what, {{"type", "note"}, {"what", what}});
+    return Status::Ok();
+  }
+
   Status MergeOtherKinds() {
     constexpr char kHaveOwnCode[] = {
         store::kAppliedKind, store::kDataKind,     store::kLeaseKeyKind,
@@ -221,6 +234,7 @@ Status MergeRecords(const Sources& sources, Draft* draft, SortedRemains* attachm
   RAFTKV_RETURN_IF_ERROR(merge.MergeLeases(attachments));
   RAFTKV_RETURN_IF_ERROR(merge.MergeSessions());
   RAFTKV_RETURN_IF_ERROR(merge.MergeTimes());
+  RAFTKV_RETURN_IF_ERROR(merge.NoteHiddenRules());
   return merge.MergeOtherKinds();
 }
 
