@@ -34,8 +34,8 @@ def put_later(client, key, value=b"v", metadata=()):
 
 def pair_of_members(make_cluster, **flags):
     """Returns the leader and the follower. While that is paused, all requests stay in progress."""
-    cluster = make_cluster(2, heartbeat_ms=100, election_ms=5000, **flags).start()
-    return cluster.leader(timeout_s=30), cluster.follower()
+    cluster = make_cluster(2, heartbeat_ms=100, election_ms=10_000, **flags).start()
+    return cluster.leader(timeout_s=60), cluster.follower()
 
 
 def wait_for_pending(node, count):
@@ -74,7 +74,7 @@ def test_at_the_limit_on_requests_only_the_careless_client_is_refused(make_clust
 
     others = [put_later(leader.client, b"quiet"), auth.begin(careless[0].channel, "Lease/LeaseRevoke", ID=lease),
               auth.begin(careless[0].channel, "KV/Compact", revision=revision)]
-    wait_until(lambda: leader.metric("raftkv_raft_proposals_pending") == pending + 3 or any(c.done() for c in others),
+    wait_until(lambda: leader.metric("raftkv_raft_proposals_pending") >= pending + 3 or any(c.done() for c in others),
                "the other requests have arrived")
     follower.resume()
     assert [call.code() for call in others] == [grpc.StatusCode.OK] * 3

@@ -73,7 +73,7 @@ def test_a_clock_that_is_a_year_ahead_after_a_restart_costs_no_history(make_clus
 
 def test_doctor_says_when_the_disk_will_be_full_and_why(make_cluster, tmp_path):
     node = single_node(make_cluster, quota_backend_bytes=1 << 20)
-    assert "raftkvctl quota set PREFIX" in node.log_text()
+    node.wait_for_log("raftkvctl quota set PREFIX")
     begin = time.monotonic()
     node.client.compact(node.client.put(b"/app/secret-name", b"").header.revision)
     assert findings(node)["forecast"]["fact"].startswith("not known yet") or time.monotonic() - begin >= 10
@@ -94,9 +94,15 @@ def test_doctor_says_when_the_disk_will_be_full_and_why(make_cluster, tmp_path):
     assert "exceeds its --quota-backend-bytes" in said["etcd's quota"]["fact"]
     assert "raftkvctl quota set PREFIX" in said["etcd's quota"]["advice"]
 
-    raftkvctl([node], "doctor", "--bundle", tmp_path / "bundle")
-    bundle = (tmp_path / "bundle").read_text()
-    assert "will be full" in bundle and "secret-name" not in bundle
+    def bundle_with_forecast():
+        (tmp_path / "bundle").unlink(missing_ok=True)
+        raftkvctl([node], "doctor", "--bundle", tmp_path / "bundle")
+        return "will be full" in (text := (tmp_path / "bundle").read_text()) and text
+
+    # While a busy member lags in applying, doctor makes no forecast.
+    assert "secret-name" not in wait_until(bundle_with_forecast, "the bundle has the forecast")
     auth.secure(node.cluster)
-    for_user = findings(node, "--user", f"u:{auth.PASSWORD}")["forecast"]["fact"]
+    as_user = ("--user", f"u:{auth.PASSWORD}")
+    for_user = wait_until(lambda: "unknown" not in (now := findings(node, *as_user)["forecast"]) and now["fact"],
+                          "a user gets the forecast")
     assert "will be full" in for_user and "secret-name" not in for_user
