@@ -1,8 +1,11 @@
 #include "server/net/connection_room.h"
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <thread>
 
 #include "common/events/events.h"
 #include "common/formats/terminal.h"
@@ -190,9 +193,13 @@ void ConnectionRoom::Break(Tenant* tenant) {
   shares_.Remove(tenant);
   tenant->is_closing_ = true;
   ++closing_;
-  // After an orderly end, a client of HTTP/1.0 would take a part of a response for the whole.
+  // After an orderly end, a client of HTTP/1.0 would take a part of a response for the whole. But a
+  // reset would drop the end of a complete response that is still in the socket.
+  int unsent = 0;
+  const bool holds_end = ioctl(tenant->socket_, SIOCOUTQ, &unsent) == 0 && unsent > 0 &&
+                         tenant->use.state() == rpc::ConnectionUse::kExpendable;
   const sockaddr nowhere{.sa_family = AF_UNSPEC, .sa_data = {}};
-  if (connect(tenant->socket_, &nowhere, sizeof(nowhere)) != 0)
+  if (holds_end || connect(tenant->socket_, &nowhere, sizeof(nowhere)) != 0)
     shutdown(tenant->socket_, SHUT_RDWR);
 }
 
@@ -243,15 +250,20 @@ std::string ConnectionRoom::DescribeLargest() const {
 
 size_t ConnectionRoom::Disconnect(const std::function<bool(const rpc::ConnectionOwner&)>& matches,
                                   const rpc::Slot* spared) {
-  const MutexLock lock(&mutex_);
+  // The loops need the mutex to close what was broken, so they get it after every few sockets.
+  constexpr size_t kSocketsAtOnce = 64;
   size_t closed = 0;
-  for (Tenant* const tenant : by_socket_) {
-    if (tenant == nullptr || tenant == spared || tenant->is_closing_ || !matches(tenant->owner_))
-      continue;
-    Break(tenant);
-    ++closed;
+  for (size_t socket = 0;; std::this_thread::yield()) {
+    const MutexLock lock(&mutex_);
+    for (const size_t end = socket + kSocketsAtOnce; socket < end; ++socket) {
+      if (socket >= by_socket_.size()) return closed;
+      Tenant* const tenant = by_socket_[socket];
+      if (tenant == nullptr || tenant == spared || tenant->is_closing_ || !matches(tenant->owner_))
+        continue;
+      Break(tenant);
+      ++closed;
+    }
   }
-  return closed;
 }
 
 std::map<std::pair<std::string, std::string>, uint64_t> ConnectionRoom::CountUnused() const {
