@@ -86,6 +86,7 @@ LAYERS = {
     "common": Layer(["common"], COMMON_SYSTEM),
     "common/cli": Layer(["common"], r"(CLI|absl/strings)/.*|fmt/core\.h"),
     "common/files": Layer(["common"], r"(?!)"),
+    "common/net": Layer(["common"], r"(?!)"),
     "decode": Layer(["decode", "common"], r"(google/protobuf|nlohmann|absl/(strings|time))/.*|fmt/core\.h"),
     "tls": Layer(["tls", "common"], r"(openssl|grpcpp|absl/strings)/.*"),
     "rpc": Layer(["rpc", "tls", "common"], r"(openssl|nghttp2)/.*|(zlib|sys/epoll|sys/eventfd)\.h"),

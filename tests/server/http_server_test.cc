@@ -167,10 +167,16 @@ class EchoHandler : public HttpHandler {
 class Client {
  public:
   // With a context, it speaks TLS.
-  Client(const sockaddr_in& address, SSL_CTX* context)
+  Client(const sockaddr_in& address, SSL_CTX* context, in_addr_t source = INADDR_LOOPBACK)
       : socket_(socket(AF_INET, SOCK_STREAM, 0)), tls_(nullptr, SSL_free) {
     const timeval limit{20, 0};  // a test that would hang fails instead
     setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
+    sockaddr_in own{};
+    own.sin_family = AF_INET;
+    own.sin_addr.s_addr = htonl(source);
+    if (source != INADDR_LOOPBACK) {
+      EXPECT_EQ(bind(socket_, reinterpret_cast<const sockaddr*>(&own), sizeof(own)), 0);
+    }
     EXPECT_EQ(connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof(address)), 0);
     if (context == nullptr) return;
     tls_.reset(SSL_new(context));
@@ -349,6 +355,16 @@ TEST_P(HttpServerTest, AClientThatTakesNoAnswerGivesWayWhenOthersNeedTheMemory) 
   slow.ReadTo("x");
   EXPECT_TRUE(Connect().Get("/key").starts_with("HTTP/1.1 200"));
   EXPECT_LT(slow.ReadToEnd().size(), size_t{31} << 20);
+}
+
+TEST_P(HttpServerTest, AnotherClientDoesNotWaitForOneThatTakesNoAnswer) {
+  Start({.unsent_bytes = 1 << 20, .patience = std::chrono::hours(1)});
+  handler_.LetGo();
+  const Client slow = Connect();
+  slow.Send("GET /data HTTP/1.1\r\nHost: a\r\n\r\n");
+  slow.ReadTo("x");
+  const Client other(address_, GetParam() ? certificates_.client() : nullptr, INADDR_LOOPBACK + 1);
+  for (int i = 0; i < 5; ++i) ASSERT_TRUE(other.Get("/key").starts_with("HTTP/1.1 200"));
 }
 
 TEST_P(HttpServerTest, ClientsThatSayHalfGiveWay) {

@@ -13,18 +13,22 @@ namespace {
 constexpr std::chrono::seconds kRateBurst{1};
 
 Status RateRefusal(const raftkvpb::ClientLimit& limit) {
-  std::string rates;
-  if (limit.requests_per_second() > 0)
-    rates = fmt::format("{} requests", limit.requests_per_second());
-  if (limit.bytes_per_second() > 0)
-    rates += fmt::format("{}{} bytes", rates.empty() ? "" : " and ", limit.bytes_per_second());
   return {Code::kResourceExhausted,
-          fmt::format("raftkv: too many requests: {} is limited to {} per second; send less, or "
-                      "ask an operator to change that with 'raftkvctl limit'",
-                      DescribeClient(limit.kind(), limit.name()), rates)};
+          fmt::format("raftkv: too many requests: {} is limited to {}; send less, or ask an "
+                      "operator to change that with 'raftkvctl limit'",
+                      DescribeClient(limit.kind(), limit.name()), DescribeRates(limit))};
 }
 
 }  // namespace
+
+std::string DescribeRates(const raftkvpb::ClientLimit& limit) {
+  const auto count = [](uint64_t number, const char* unit) {
+    return number == 0 ? "" : fmt::format("{} {}{}", number, unit, number == 1 ? "" : "s");
+  };
+  const std::string requests = count(limit.requests_per_second(), "request");
+  const std::string bytes = count(limit.bytes_per_second(), "byte");
+  return requests + (requests.empty() || bytes.empty() ? "" : " and ") + bytes + " per second";
+}
 
 std::string_view NameByKind(const rpc::ConnectionOwner& client, raftkvpb::ClientLimit::Kind kind) {
   if (kind == raftkvpb::ClientLimit::USER) return client.user;
@@ -43,8 +47,9 @@ std::string DescribeClient(raftkvpb::ClientLimit::Kind kind, std::string_view na
   return what + EscapeControls(std::string(name));
 }
 
-ClientRates::Rate::Rate(const raftkvpb::ClientLimit& own_limit)
+ClientRates::Rate::Rate(const raftkvpb::ClientLimit& own_limit, uint64_t own_version)
     : limit(own_limit),
+      version(own_version),
       requests(limit.requests_per_second(), kRateBurst),
       bytes(limit.bytes_per_second(), kRateBurst) {}
 
@@ -54,17 +59,22 @@ uint64_t ClientRates::Rate::WaitingBytes(Time now) {
   return waiting_bytes;
 }
 
-bool ClientRates::SetLimits(const Limits& limits) {
-  const size_t removed = std::erase_if(rates_, [&limits](const auto& each) {
+void ClientRates::SetLimits(const Limits& limits) {
+  std::erase_if(rates_, [&limits](const auto& each) {
     const auto found = limits.find(each.first);
     const raftkvpb::ClientLimit& old = each.second.limit;
     return found == limits.end() ||
            found->second.requests_per_second() != old.requests_per_second() ||
            found->second.bytes_per_second() != old.bytes_per_second();
   });
-  const bool has_changed = removed > 0 || rates_.size() != limits.size();
-  for (const auto& [client, limit] : limits) rates_.try_emplace(client, limit);
-  return has_changed;
+  for (const auto& [client, limit] : limits) rates_.try_emplace(client, limit, ++versions_);
+}
+
+uint64_t ClientRates::VersionOf(const rpc::ConnectionOwner& client) {
+  constexpr uint64_t kOddFactor = 0x9e3779b97f4a7c15U;
+  uint64_t version = 0;
+  for (const Rate* const rate : RatesOf(client)) version = version * kOddFactor + rate->version;
+  return version;
 }
 
 std::vector<ClientRates::Rate*> ClientRates::RatesOf(const rpc::ConnectionOwner& client) {
@@ -115,6 +125,17 @@ ClientRates::Duration ClientRates::Charge(const rpc::ConnectionOwner& client, ui
                                           Time now) {
   Duration wait{0};
   for (Rate* const rate : RatesOf(client)) wait = std::max(wait, rate->bytes.Take(bytes, now));
+  return wait;
+}
+
+ClientRates::Duration ClientRates::AdmitWithinStream(const rpc::ConnectionOwner& client,
+                                                     uint64_t request_bytes, Time now) {
+  Duration wait{0};
+  for (Rate* const rate : RatesOf(client)) {
+    wait = std::max({wait, rate->requests.Debt(now), rate->bytes.Debt(now)});
+    rate->requests.Take(1, now);
+    rate->bytes.Take(request_bytes, now);
+  }
   return wait;
 }
 

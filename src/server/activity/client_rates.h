@@ -24,6 +24,8 @@ namespace raftkv::server {
 std::string_view NameByKind(const rpc::ConnectionOwner& client, raftkvpb::ClientLimit::Kind kind);
 // Returns a text such as "the user alice".
 std::string DescribeClient(raftkvpb::ClientLimit::Kind kind, std::string_view name);
+// Returns a text such as "10 requests and 1000 bytes per second".
+std::string DescribeRates(const raftkvpb::ClientLimit& limit);
 
 // Not thread-safe. A client is subject to the limits on its user, its certificate and its address.
 class ClientRates {
@@ -47,24 +49,30 @@ class ClientRates {
     uint64_t prepaid_bytes = 0;  // for its response
   };
 
-  // Limits that are unchanged keep their state. Returns whether any has changed.
-  bool SetLimits(const Limits& limits);
+  // Limits that are unchanged keep their state.
+  void SetLimits(const Limits& limits);
+  // Returns a number that changes when one of the client's limits is changed or removed.
+  uint64_t VersionOf(const rpc::ConnectionOwner& client);
   std::vector<raftkvpb::ClientLimit> LimitsOf(const rpc::ConnectionOwner& client);
 
   // Counts a call. A refused one costs nothing.
   StatusOr<Turn> Admit(const rpc::ConnectionOwner& client, const Arrival& call, Time now);
   // Counts bytes that are sent, and returns how long to wait before sending more on the same call.
   Duration Charge(const rpc::ConnectionOwner& client, uint64_t bytes, Time now);
+  // Counts a further request within a stream, and returns how long it must wait. It is never refused,
+  // because that would end the whole stream.
+  Duration AdmitWithinStream(const rpc::ConnectionOwner& client, uint64_t request_bytes, Time now);
   // Gives back what a call has prepaid, and learns from the size of its response.
   void Settle(const rpc::ConnectionOwner& client, uint64_t prepaid_bytes, uint64_t response_bytes);
 
  private:
   struct Rate {
-    explicit Rate(const raftkvpb::ClientLimit& own_limit);
+    Rate(const raftkvpb::ClientLimit& own_limit, uint64_t own_version);
     // Returns the memory of the calls that still wait.
     uint64_t WaitingBytes(Time now);
 
     raftkvpb::ClientLimit limit;
+    uint64_t version;
     TokenBucket requests;
     TokenBucket bytes;
     uint64_t usual_response_bytes = 0;
@@ -75,6 +83,7 @@ class ClientRates {
   std::vector<Rate*> RatesOf(const rpc::ConnectionOwner& client);
 
   std::map<store::Rules::Client, Rate> rates_;
+  uint64_t versions_ = 0;
 };
 
 }  // namespace raftkv::server

@@ -2,14 +2,14 @@
 
 #include <algorithm>
 
+#include "common/shares/holder.h"
+
 namespace raftkv::server {
 
-std::unique_ptr<CallPacer> RateLimiter::Pace(rpc::EventLoop* loop, const Credentials& credentials) {
-  return std::make_unique<CallPacer>(
-      this, loop,
-      rpc::ConnectionOwner{.host = std::string(WithoutPort(credentials.address)),
-                           .certificate = credentials.certificate_name,
-                           .user = credentials.empty() ? "" : find_user_(credentials)});
+rpc::ConnectionOwner RateLimiter::ClientOf(const Credentials& credentials) const {
+  return {.host = std::string(WithoutPort(credentials.address)),
+          .certificate = credentials.certificate_name,
+          .user = credentials.empty() ? "" : find_user_(credentials)};
 }
 
 std::vector<raftkvpb::ClientLimit> RateLimiter::LimitsOf(const rpc::ConnectionOwner& client) {
@@ -21,7 +21,7 @@ ClientRates& RateLimiter::CurrentRates() {
   const uint64_t stamp = store_->rules_stamp();
   if (std::exchange(stamp_, stamp) == stamp) return rates_;
   const std::shared_ptr<const store::Rules> rules = store_->rules();
-  if (rates_.SetLimits(rules->client_limits)) ++changes_;
+  rates_.SetLimits(rules->client_limits);
   stamp_without_limits_ = rules->client_limits.empty() ? stamp : 0;
   return rates_;
 }
@@ -49,8 +49,18 @@ Status CallPacer::Admit(uint64_t request_bytes, bool is_stream,
   if (turn->wait.count() > 0) ++limiter_->delayed_calls_;
   if (!is_stream) prepaid_bytes_ = turn->prepaid_bytes;
   until_ = now + turn->wait;
-  seen_changes_ = limiter_->changes_;
+  limits_version_ = limiter_->rates_.VersionOf(client_);
   return Status::Ok();
+}
+
+void CallPacer::AdmitWithinStream(uint64_t request_bytes) {
+  if (!limiter_->is_active()) return;
+  const auto now = rpc::EventLoop::Clock::now();
+  const MutexLock lock(&limiter_->mutex_);
+  ClientRates& rates = limiter_->CurrentRates();
+  until_ = now + rates.AdmitWithinStream(client_, request_bytes, now);
+  if (until_ > now) ++limiter_->delayed_calls_;
+  limits_version_ = rates.VersionOf(client_);
 }
 
 void CallPacer::Charge(uint64_t bytes) {
@@ -61,7 +71,7 @@ void CallPacer::Charge(uint64_t bytes) {
   if (prepaid_bytes_) rates.Settle(client_, *prepaid_bytes_, bytes);
   prepaid_bytes_.reset();
   until_ = now + rates.Charge(client_, bytes, now);
-  seen_changes_ = limiter_->changes_;
+  limits_version_ = rates.VersionOf(client_);
 }
 
 bool CallPacer::Defer(std::function<void()> then) {
@@ -85,8 +95,7 @@ void CallPacer::SetTimer() {
 void CallPacer::OnTimer() {
   {
     const MutexLock lock(&limiter_->mutex_);
-    limiter_->CurrentRates();
-    if (limiter_->changes_ != seen_changes_) until_ = {};
+    if (limiter_->CurrentRates().VersionOf(client_) != limits_version_) until_ = {};
   }
   if (rpc::EventLoop::Clock::now() < until_) return SetTimer();
   std::exchange(then_, nullptr)();

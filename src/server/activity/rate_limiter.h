@@ -40,8 +40,8 @@ class RateLimiter {
     const uint64_t stamp = store_->rules_stamp();
     return stamp != 0 && stamp != stamp_without_limits_.load(std::memory_order_relaxed);
   }
-  // Returns the pacer for a call that arrives on `loop`.
-  std::unique_ptr<CallPacer> Pace(rpc::EventLoop* loop, const Credentials& credentials);
+  // Returns whose limits a call is subject to.
+  rpc::ConnectionOwner ClientOf(const Credentials& credentials) const;
   std::vector<raftkvpb::ClientLimit> LimitsOf(const rpc::ConnectionOwner& client);
 
   uint64_t delayed_calls() const { return delayed_calls_; }
@@ -63,7 +63,6 @@ class RateLimiter {
   Mutex mutex_;
   ClientRates rates_ RAFTKV_GUARDED_BY(mutex_);
   uint64_t stamp_ RAFTKV_GUARDED_BY(mutex_) = 0;
-  uint64_t changes_ RAFTKV_GUARDED_BY(mutex_) = 0;  // of the limits
 };
 
 // Holds one call to its client's rate. Only the loop's thread may use it.
@@ -78,6 +77,8 @@ class CallPacer {
   // Counts the call, or returns why it is refused. `timeout` is how long its client waits.
   Status Admit(uint64_t request_bytes, bool is_stream,
                std::optional<std::chrono::nanoseconds> timeout);
+  // Counts a further request within a stream.
+  void AdmitWithinStream(uint64_t request_bytes);
   // Counts a response, or a piece of one.
   void Charge(uint64_t bytes);
 
@@ -97,7 +98,7 @@ class CallPacer {
   const rpc::ConnectionOwner client_;
   std::optional<uint64_t> prepaid_bytes_;  // until a call that is no stream has its response
   rpc::EventLoop::Clock::time_point until_;
-  uint64_t seen_changes_ = 0;
+  uint64_t limits_version_ = 0;  // from which `until_` comes
   rpc::EventLoop::Timer timer_;
   std::function<void()> then_;
 };

@@ -125,6 +125,7 @@ class StreamCall {
   RequestContext context;
   CallTimer timer;
   CallMemory memory;  // as in ServerCall
+  std::string user;   // who has opened it; unlike `context`, only the front end's thread uses it
 
  private:
   // Does the front end's part of Finish.

@@ -110,6 +110,7 @@ Method NodeApi::TwoWay(std::string_view path, GatewayPaths gateway_paths, bool s
   static_assert(Right<Request>::kNeedsUser, "every method needs an entry in call_rights.h");
   const auto serve = [this, api, method](StreamCall* call) {
     gate_.Recognize(&call->context);
+    if (call->context.caller) call->user = call->context.caller->user;
     ++recorder_.CountsOf(SenderOf(call->context))->calls;
     (api->*method)(call);
   };

@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <condition_variable>
-#include <deque>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -12,9 +11,9 @@
 #include "common/log.h"
 #include "server/activity/rate_limiter.h"
 #include "server/grpc/call_fields.h"
-#include "server/grpc/caller_connection.h"
-#include "server/grpc/deferred_sender.h"
+#include "server/grpc/incoming_stream.h"
 #include "server/grpc/stall_timer.h"
+#include "server/grpc/two_way_call.h"
 #include "server/net/rpc_status.h"
 #include "store/mvcc/encoded_keys.h"
 
@@ -24,133 +23,6 @@ namespace {
 using Message = google::protobuf::Message;
 
 }  // namespace
-
-// Carries out a call once its method is known. Its functions run on the loop's thread. It deletes
-// itself when both the method and the client are done with it.
-class MethodServer::Served {
- public:
-  virtual ~Served() = default;
-  virtual void OnMessage(std::string message) = 0;
-  virtual void OnMessagesEnd() = 0;
-  virtual void OnSent() {}
-  // The stream is gone.
-  virtual void OnClosed() = 0;
-};
-
-// The stream of a call. Finds the method, and passes on the rest.
-class MethodServer::Incoming final : public rpc::Stream {
- public:
-  Incoming(MethodServer* server, std::shared_ptr<const rpc::Caller> caller)
-      : server_(server), caller_(std::move(caller)) {}
-
-  const Method* method() const { return method_; }
-  const CallFields& fields() const { return fields_; }
-  void NameConnection(RequestContext* context) const {
-    context->connection = caller_->connection;
-    context->client = ConnectionOf(*caller_);
-  }
-  std::chrono::milliseconds stall_max() const { return server_->stall_max_; }
-  const MemoryBudget& memory() const { return server_->server_.memory(); }
-  RecentLogins* recent_logins() const { return &server_->recent_logins_; }
-  Credentials MakeCredentials() const { return fields_.MakeCredentials(*caller_); }
-  bool HasCredentials() const { return fields_.HasCredentials(*caller_); }
-  bool MayBeLimited() const { return method_->limiter != nullptr && method_->limiter->is_active(); }
-  std::unique_ptr<CallPacer> MakePacer() const {
-    return method_->limiter->Pace(server_->loop_, MakeCredentials());
-  }
-  // Works like Send, but the message need not be in memory.
-  void SendAny(EncodedMessage&& message, bool answers_write = false) {
-    if (message.deferred.empty()) return Send(message);
-    sender_ = std::make_shared<DeferredSender>(server_->loop_, &server_->chunk_readers_, this,
-                                               std::move(message), answers_write);
-  }
-  void AbandonDeferred() {
-    if (sender_ != nullptr) sender_->Abandon();
-  }
-
- protected:
-  void OnField(std::string_view name, std::string_view value) override {
-    if (has_begun_) return;  // trailers mean nothing here
-    if (method_ == nullptr && (!name.starts_with(':') || name == ":authority")) {
-      other_fields_.emplace_back(name, value);
-    }
-    if (name == ":path") {
-      const auto method = server_->methods_.find(value);
-      if (method != server_->methods_.end()) {
-        method_ = method->second;
-      } else {
-        unknown_path_ = value;
-      }
-    } else if (name == ":method") {
-      http_method_ = value;
-    } else {
-      if (name == "user-agent") MeetCaller(*caller_, value);
-      fields_.Read(name, value);
-    }
-  }
-  void OnHeaders() override;
-  bool TakesPlainRequest() override {
-    if (method_ != nullptr || server_->take_plain_ == nullptr) return false;
-    has_begun_ = true;
-    other_fields_.emplace_back(":method", std::move(http_method_));
-    other_fields_.emplace_back(":path", std::move(unknown_path_));
-    CountKept(kUncountedCallBytes);
-    plain_ = server_->take_plain_(server_->loop_, this, *caller_);
-    plain_->OnHead(std::exchange(other_fields_, {}));
-    return true;
-  }
-  void OnMessage(std::string message) override {
-    if (plain_ != nullptr) return plain_->OnBody(std::move(message));
-    if (served_ != nullptr) served_->OnMessage(std::move(message));
-  }
-  void OnMessagesEnd() override {
-    if (plain_ != nullptr) plain_->OnBodyEnd();
-    if (served_ != nullptr) served_->OnMessagesEnd();
-  }
-  void OnSent() override {
-    if (sender_ != nullptr && !sender_->OnSent()) return;
-    sender_ = nullptr;
-    if (plain_ != nullptr) plain_->OnSent();
-    if (served_ != nullptr) served_->OnSent();
-  }
-  void OnClosed() override {
-    if (plain_ != nullptr) plain_->OnClosed();
-    if (served_ != nullptr) served_->OnClosed();
-    delete this;
-  }
-
- private:
-  // A call that holds no CallMemory counts among its connection's buffers.
-  static constexpr ptrdiff_t kUncountedCallBytes = 2 << 10;
-
-  // Begins a call, which deletes itself, or refuses it for lack of memory.
-  template <typename Call>
-  void Admit() {
-    auto call = std::make_unique<Call>(server_->loop_, this);
-    if (memory().is_limited()) {
-      caller_->holder = ConnectionOf(*caller_)->holder();
-      call->memory.SetHolder(caller_->holder);
-    }
-    if (call->memory.Open()) {
-      served_ = call.get();
-      return call.release()->Begin();
-    }
-    CountKept(kUncountedCallBytes);
-    FinishStream(ErrTooManyRequests(), this);
-  }
-
-  MethodServer* const server_;
-  const std::shared_ptr<const rpc::Caller> caller_;
-  const Method* method_ = nullptr;
-  std::string unknown_path_;
-  std::string http_method_;
-  rpc::Fields other_fields_;  // kept only while the request may be for somebody else
-  std::shared_ptr<PlainRequest> plain_;
-  std::shared_ptr<DeferredSender> sender_;
-  bool has_begun_ = false;
-  CallFields fields_;
-  Served* served_ = nullptr;
-};
 
 // A call with one request.
 class MethodServer::RequestCall : public Served, public ServerCall {
@@ -175,7 +47,8 @@ class MethodServer::RequestCall : public Served, public ServerCall {
     }
     if (!stream_->MayBeLimited() || IsHealthCheck(*stream_->method(), message))
       return Serve(std::move(message));
-    pacer_ = stream_->MakePacer();
+    pacer_ =
+        std::make_unique<CallPacer>(stream_->method()->limiter, loop_, stream_->LimitedClient());
     const Status status =
         pacer_->Admit(message.size(), /*is_stream=*/false, stream_->fields().timeout);
     if (!status.ok()) return FinishStream(status, stream_);
@@ -384,177 +257,6 @@ class MethodServer::AnswerStream final : public RequestCall {
   std::condition_variable written_;
   bool writing_ = false;
   bool client_there_ = true;
-};
-
-class MethodServer::TwoWayCall final : public Served, public StreamCall {
- public:
-  TwoWayCall(rpc::EventLoop* loop, Incoming* stream)
-      : StreamCall(stream->method()->admission), loop_(loop), stream_(stream) {}
-
-  void Begin() {
-    const Method& method = *stream_->method();
-    if (Status status = stream_->fields().ReadContext(method, &context); !status.ok()) {
-      Finish(status);
-      return;
-    }
-    if (context.deadline != std::chrono::system_clock::time_point::max()) {
-      const auto left = context.deadline - std::chrono::system_clock::now();
-      timer_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + left, [this] {
-        has_expired_ = true;
-        Leave();
-      });
-    }
-    stream_->NameConnection(&context);
-    context.credentials = stream_->MakeCredentials();
-    if (!stream_->MayBeLimited()) return method.serve_stream(this);
-    pacer_ = stream_->MakePacer();
-    const Status status = pacer_->Admit(0, /*is_stream=*/true, stream_->fields().timeout);
-    if (!status.ok()) return Finish(status);
-    if (!pacer_->Defer([this, &method] { method.serve_stream(this); })) method.serve_stream(this);
-  }
-
-  // Served
-  void OnMessage(std::string message) override {
-    stream_->CountKept(std::ssize(message) + kRequestOverhead);
-    requests_.push_back(std::move(message));
-    // The client may send a window full of others, and then has to wait.
-    if (requests_.size() >= kRequestsMax) stream_->HoldMessages(true);
-    TellRead();
-  }
-  void OnMessagesEnd() override {
-    requests_end_ = true;
-    TellRead();
-  }
-  void OnSent() override {
-    if (!std::exchange(writing_, false) || finished_) return;
-    // To the method, a client that is over its rate looks like one that reads slowly.
-    if (pacer_ == nullptr || left_ || !pacer_->Defer([this] { TellWritten(); })) TellWritten();
-  }
-  void OnClosed() override {
-    stream_ = nullptr;
-    if (finished_) {
-      End();
-    } else {
-      Leave();
-      OnSent();  // a write under way ends too
-    }
-  }
-
-  // StreamCall. The loop's thread does what other threads ask for.
-  void Serve(Handler* handler) override { handler_ = handler; }
-  void StartRead() override {
-    if (finishing_) return;
-    memory.ReleaseRequest();
-    if (!loop_->IsThisThread()) {
-      loop_->Post([this] {
-        reading_ = true;
-        TellRead();
-      });
-      return;
-    }
-    reading_ = true;
-    if (telling_ || (requests_.empty() && !requests_end_)) return;
-    // The handler may hold a lock now. Unlike a posted task, a timer can be cancelled.
-    loop_->CancelTimer(read_timer_);
-    read_timer_ = loop_->SetTimer({}, [this] { TellRead(); });
-  }
-  bool Parse(Message* request) override { return memory.Parse(request_, request); }
-  void StartWrite(EncodedMessage message) override {
-    if (finishing_) return;
-    loop_->Post([this, message = std::move(message)]() mutable {
-      writing_ = true;
-      if (stream_ != nullptr) {
-        if (stream_->MayBeLimited()) Charge(message.size());
-        stream_->SendAny(std::move(message));
-      } else {
-        OnSent();
-      }
-    });
-  }
-  void OnFinish(const Status& status) override {
-    finishing_ = true;
-    // Never at once: the caller may still use the call.
-    loop_->Post([this, status] {
-      finished_ = true;
-      if (stream_ == nullptr) {
-        End();
-      } else if (has_expired_ && status.code() == Code::kCancelled) {
-        // Methods can't tell a deadline from a client that has gone.
-        FinishStream({Code::kDeadlineExceeded, "context deadline exceeded"}, stream_);
-      } else {
-        FinishStream(status, stream_);
-      }
-    });
-  }
-
- private:
-  static constexpr size_t kRequestsMax = 16;
-  static constexpr ptrdiff_t kRequestOverhead = sizeof(std::string);
-
-  void Charge(size_t bytes) {
-    // The limit may be younger than the stream, whose token may have expired since.
-    if (const rpc::Slot* const slot = context.client->slot(); pacer_ == nullptr && slot != nullptr)
-      pacer_ = std::make_unique<CallPacer>(stream_->method()->limiter, loop_, slot->Owner());
-    if (pacer_ != nullptr) pacer_->Charge(bytes);
-  }
-  void TellWritten() {
-    if (!finished_) handler_->OnWritten();
-  }
-
-  // Passes on the next request, if the method waits for one.
-  void TellRead() {
-    if (telling_ || finished_) return;
-    telling_ = true;
-    while (reading_ && (!requests_.empty() || requests_end_)) {
-      reading_ = false;
-      const bool has_request = !requests_.empty();
-      if (has_request) {
-        if (stream_ != nullptr) stream_->CountKept(-std::ssize(request_) - kRequestOverhead);
-        request_.swap(requests_.front());  // unlike an assignment, this lets go of its buffer
-        requests_.pop_front();
-        if (requests_.empty() && stream_ != nullptr) stream_->HoldMessages(false);
-      }
-      handler_->OnRead(has_request);
-    }
-    telling_ = false;
-  }
-
-  // The client has gone, or its deadline has passed.
-  void Leave() {
-    if (std::exchange(left_, true)) return;
-    const bool was_waiting = pacer_ != nullptr && pacer_->Cancel();
-    if (was_waiting && handler_ == nullptr) Finish({Code::kCancelled, "context canceled"});
-    if (handler_ == nullptr) return;
-    requests_end_ = true;
-    TellRead();
-    handler_->OnCancelled();
-    if (was_waiting) TellWritten();
-  }
-
-  void End() {
-    loop_->CancelTimer(timer_);
-    if (handler_ != nullptr) handler_->OnDone();
-    loop_->CancelTimer(read_timer_);
-    delete this;
-  }
-
-  rpc::EventLoop* const loop_;
-  Incoming* stream_;  // null: it has ended
-  Handler* handler_ = nullptr;
-  std::unique_ptr<CallPacer> pacer_;  // null unless there are rate limits
-  rpc::EventLoop::Timer timer_;       // for the deadline
-  rpc::EventLoop::Timer read_timer_;
-  std::deque<std::string> requests_;  // that the method has not read
-  bool requests_end_ = false;
-  std::string request_;  // that was read last
-  bool reading_ = false;
-  bool telling_ = false;
-  bool writing_ = false;
-  bool left_ = false;
-  bool has_expired_ = false;
-  // Finish has been called. No more tasks may be posted: they could run after the call is deleted.
-  std::atomic<bool> finishing_{false};
-  bool finished_ = false;
 };
 
 void MethodServer::Incoming::OnHeaders() {

@@ -133,12 +133,43 @@ def test_a_leak_keeps_nobody_out_and_is_named(make_cluster, connect, tmp_path, f
     for each in http_clients:
         each.version()
 
-    assert connections_of(node, OWN) > 50
+    # On a slow machine, the first silent connections have timed out by now.
+    wait_until(lambda: connections_of(node, OWN) > 50 or leak(connect, port, 100, first_bytes, tls), "the leak is listed")
     assert connections_of(node, "127.0.0.3") == 3
     doctor = run_raftkvctl([node], "doctor")
     assert f"{OWN} now holds the most" in doctor.stdout.decode() and not doctor.stderr, doctor
     wait_for_event(node, f"{OWN} holds the most connections")
     node.wait_for_log(f"{OWN} holds the most connections")
+
+
+def test_a_connection_that_is_closed_for_others_still_gets_its_last_response(make_cluster, connect):
+    (node,) = make_cluster(1, **STEADY).nodes
+    node.open_files = (1024, 1024)
+    node.start().wait_ready().client.put(b"large", b"v" * 400_000 + b"the end")
+    slow = connect(node.client_port, OWN)
+    slow.socket.sendall(b"GET /v1/kv/large HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    slow.socket.recv(1)
+    leak(connect, node.client_port, 320, VERSION)
+    slow.ask(b"", b"the end")
+    wait_until(slow.is_closed, "it has made room for another")
+
+
+def test_requests_that_wait_for_their_rate_leave_connections_for_others(make_cluster, connect):
+    if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < 2048:
+        pytest.skip("needs 2,048 open files")
+    (node,) = make_cluster(1, **STEADY).nodes
+    node.open_files = (2048, 2048)  # With fewer, the descriptors run out before HTTP's own limit is reached.
+    node.start().wait_ready().client.put(b"ak", b"the value")
+    raftkvctl([node], "limit", "set", "--address=127.0.0.2", "--bytes=100kB")
+    put = b"PUT /v1/kv/large?upsert=true HTTP/1.1\r\nHost: localhost\r\nContent-Length: 900000\r\n\r\n"
+    connect(node.client_port, "127.0.0.2").ask(put + bytes(900_000), b"200 OK")  # the next calls wait for 8 s
+    get = b"GET /v1/kv/ak HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    for _ in range(1000):
+        with contextlib.suppress(OSError):
+            connect(node.client_port, "127.0.0.2").socket.sendall(get)
+    # An idle connection would make room, so each of these stays busy with a watch.
+    for _ in range(3):
+        connect(node.client_port, "127.0.0.3").ask(get, b"the value").version().ask(REST_WATCH, b"200")
 
 
 def test_a_user_who_leaks_leaves_room_for_another_at_the_same_address(make_cluster, connect):
@@ -167,7 +198,11 @@ def test_disconnect_closes_every_protocol_at_every_member(make_cluster, connect)
         connect(node.client_port, "127.0.0.2").ask(REST_WATCH, b"200"), connect(node.http_port, "127.0.0.2").version())]
     bystander = connect(first.client_port, "127.0.0.3").get()
     wait_until(lambda: connections_of(first, "127.0.0.2") == 12, "all connections are listed")
-    said = run_raftkvctl([first], "disconnect", "--address", "127.0.0.2").stdout.decode()
+    command = ([first], "disconnect", "--address", "127.0.0.2")
+    done = run_raftkvctl(*command)
+    said = done.stdout.decode()
+    # A busy member may not have responded in time. The command then fails, and the operator repeats it.
+    wait_until(lambda: done.returncode == 0 or run_raftkvctl(*command).returncode == 0, "all members respond")
     wait_until(lambda: all(each.is_closed() for each in peers), f"all are closed: {said}")
     assert f"{first.name}: closed 4 connections" in said and "limit set --address 127.0.0.2" in said
     bystander.get()

@@ -16,7 +16,7 @@ from harness.gateway import b64
 from harness.lease import Leases
 from harness.sanitizers import patient
 from harness.services import Service
-from harness.tools import asked, raftkvctl
+from harness.tools import asked, raftkvctl, wait_for_event
 from harness.wait import wait_until
 from harness.watch import WatchStream
 
@@ -88,6 +88,17 @@ def test_a_client_far_over_its_rate_is_refused_but_keeps_its_leases(single):
     single.client.put(b"k", b"v")
     assert raftkvctl([single], "limit", "list") == "no limits\n"
     assert "LIMIT" not in raftkvctl([single], "clients")
+    wait_for_event(single, "the address 127.0.0.1 was limited to 1000 bytes per second")
+    wait_for_event(single, "the limit on the address 127.0.0.1 was removed")
+
+
+def test_the_api_takes_only_addresses_that_can_match(single):
+    def change(name):
+        rule = {"client_limit": {"kind": "ADDRESS", "name": name, "requests_per_second": 5}}
+        return gateway.ask(single, "/v3/raftkv/rules/change", {"rule": rule}).status
+
+    assert (change("localhost"), change("2001:DB8:0::7")) == (400, 200)
+    assert [each["name"] for each in asked(single, "limit", "list")["limits"]] == ["[2001:db8::7]"]
 
 
 def test_responses_count_and_a_call_does_not_wait_beyond_its_deadline(single):
@@ -129,6 +140,33 @@ def test_watches_that_were_open_before_are_slowed_and_lose_nothing(single):
                 put_from_elsewhere(single, key, value)
                 assert len(next_events()) == 1
             assert time.monotonic() - start > 0.9, key
+
+
+def test_each_watch_on_one_stream_counts_as_a_request(single):
+    with WatchStream(single.client) as stream:
+        limit(single, OWN, "--requests=20")
+        start = time.monotonic()
+        for _ in range(62):
+            stream.send_create(b"k")
+        assert all(stream.next().created for _ in range(62))
+        assert time.monotonic() - start > 1.9
+        before = delayed(single)
+        for _ in range(1000):
+            stream.send_create(b"k")
+        wait_until(lambda: delayed(single) > before, "the stream is closed while a request waits")
+    wait_until(lambda: single.metric("raftkv_watches") == 0, "its watches have ended")
+
+
+def test_an_older_stream_is_limited_by_its_own_user_on_a_shared_connection(make_cluster):
+    [node] = make_cluster(1, bcrypt_cost=4).start().nodes
+    root, user = auth.enable(node.client)
+    with WatchStream(root) as stream:
+        stream.create(b"k")
+        raftkvctl([node], AS_ROOT, "limit", "set", "--user=u", "--bytes=1000")
+        user.get(b"aa")  # the connection's last call
+        for value in (bytes(1_000_000), b"would wait for 1,000 s"):
+            raftkvctl([node], AS_ROOT, "put", "k", stdin=value)
+            assert len(stream.events(1)) == 1
 
 
 def test_a_limit_on_a_user_holds_at_all_members_and_survives_a_restart(make_cluster):

@@ -10,13 +10,16 @@ class ClientRatesTest : public testing::Test {
   using Limit = raftkvpb::ClientLimit;
   static constexpr int64_t kRefused = -1;
 
+  // Returns whether the limits of `client_` have changed.
   bool Set(Limit::Kind kind, const std::string& name, uint64_t requests, uint64_t bytes) {
     Limit& limit = limits_[{kind, name}];
     limit.set_kind(kind);
     limit.set_name(name);
     limit.set_requests_per_second(requests);
     limit.set_bytes_per_second(bytes);
-    return rates_.SetLimits(limits_);
+    const uint64_t before = rates_.VersionOf(client_);
+    rates_.SetLimits(limits_);
+    return rates_.VersionOf(client_) != before;
   }
   int64_t WaitMs(const ClientRates::Arrival& call = {}) {
     const StatusOr<ClientRates::Turn> turn = rates_.Admit(client_, call, now_);
@@ -80,11 +83,18 @@ TEST_F(ClientRatesTest, LargeResponsesAreExpectedAndAWrongGuessIsGivenBack) {
   EXPECT_EQ(WaitMs(), 0);
 }
 
+TEST_F(ClientRatesTest, RequestsWithinAStreamShareTheRateAndAreNeverRefused) {
+  Set(Limit::USER, "alice", 1, 0);
+  for (int i = 0; i < 21; ++i) rates_.AdmitWithinStream(client_, 10, now_);
+  EXPECT_EQ(WaitMs(), kRefused);
+  EXPECT_EQ(rates_.AdmitWithinStream(client_, 10, now_), std::chrono::seconds(20));
+}
+
 TEST_F(ClientRatesTest, OnlyAChangedLimitForgetsItsDebt) {
   EXPECT_TRUE(Set(Limit::USER, "alice", 0, 1));
   rates_.Charge(client_, UINT64_MAX, now_);
   EXPECT_FALSE(Set(Limit::USER, "alice", 0, 1));
-  EXPECT_TRUE(Set(Limit::USER, "bob", 1, 0));
+  EXPECT_FALSE(Set(Limit::USER, "bob", 1, 0));
   EXPECT_EQ(WaitMs(), kRefused);
   EXPECT_TRUE(Set(Limit::USER, "alice", 0, 2));
   EXPECT_EQ(WaitMs(), 0);

@@ -1,8 +1,14 @@
 #include "server/api/quotas/rules_api.h"
 
 #include <chrono>
+#include <optional>
+#include <string>
 #include <utility>
 #include <vector>
+
+#include "common/events/events.h"
+#include "common/net/canonical_host.h"
+#include "server/activity/client_rates.h"
 
 namespace raftkv::server {
 
@@ -10,9 +16,24 @@ namespace raftkv::server {
 void RulesApi::Change(raftkvpb::RuleChange change, const RequestContext& context,
                       Done<raftkvpb::RuleChangeResponse> done) {
   change.DiscardUnknownFields();
+  std::string event;  // Quotas get theirs from each member's ledger.
+  if (change.rule().has_client_limit()) {
+    raftkvpb::ClientLimit* const limit = change.mutable_rule()->mutable_client_limit();
+    if (limit->kind() == raftkvpb::ClientLimit::ADDRESS) {
+      const std::optional<std::string> host = CanonicalHost(limit->name());
+      if (!host)
+        return done(InvalidArgument("raftkv: a limit needs an IP address without a port"), {});
+      limit->set_name(*host);
+    }
+    const std::string client = DescribeClient(limit->kind(), limit->name());
+    event = change.remove() ? "the limit on " + client + " was removed"
+                            : client + " was limited to " + DescribeRates(*limit);
+  }
   path_->Submit<etcdserverpb::CompactionResponse>(
       store::CommandType::kRule, change, context,
-      [done = std::move(done)](Status status, etcdserverpb::CompactionResponse&& applied) {
+      [event, done = std::move(done)](Status status, etcdserverpb::CompactionResponse&& applied) {
+        if (status.ok() && !event.empty())
+          LogEvent(EventKind::kNetwork, LogLevel::kInfo, "{}", event);
         raftkvpb::RuleChangeResponse response;
         *response.mutable_header() = applied.header();
         done(std::move(status), std::move(response));

@@ -31,14 +31,25 @@ Exchange::~Exchange() {
   *client_left_ = true;
   ticket_.reset();  // first, because what follows may give out turns
   if (is_admitted_) resources_->Dismiss(wait_, holder_);
-  resources_->AddUnsent(-static_cast<ptrdiff_t>(unsent_bytes_));
+  if (is_busy_) resources_->Vacate(wait_, holder_);
+  SetUnsent(0);
 }
 
-// A request waits for its rate before it takes a place that other clients need too.
+void Exchange::SetUnsent(size_t bytes) {
+  const size_t before = std::exchange(unsent_bytes_, bytes);
+  const bool used_reserve = std::exchange(uses_reserve_, uses_reserve_ && bytes > 0);
+  resources_->ChangeUnsent(holder_, before, bytes, used_reserve);
+}
+
+// A request waits for its rate before it takes a place that other clients need too. Only its
+// connection is taken already.
 void Exchange::AwaitRate() {
+  is_busy_ = resources_->Occupy(wait_, holder_);
+  if (!is_busy_) return OnDeadline();
   RateLimiter* const limiter = resources_->handler->LimiterFor(*request_, wait_);
   if (limiter == nullptr) return Enter();
-  pacer_ = limiter->Pace(&resources_->loop, CredentialsOf(*request_));
+  pacer_ = std::make_unique<CallPacer>(limiter, &resources_->loop,
+                                       limiter->ClientOf(CredentialsOf(*request_)));
   if (!limiter->is_active()) return Enter();
   const Status status = pacer_->Admit(request_->target.size() + request_->body.size(),
                                       /*is_stream=*/wait_ == HttpWait::kEvents, std::nullopt);
@@ -58,7 +69,14 @@ void Exchange::Enter() {
 }
 
 void Exchange::AwaitTurn(HttpWait wait) {
-  ticket_ = resources_->turns(wait).Ask([this] { OnTurn(); }, holder_);
+  Turns& turns = resources_->turns(wait);
+  if (turns.is_paused() && resources_->MayUseReserve(holder_)) ticket_ = turns.TakeDespitePause();
+  if (ticket_ != nullptr) {
+    uses_reserve_ = true;
+    SetUnsent(HttpResources::kUnmadeAnswerBytes);
+  } else {
+    ticket_ = turns.Ask([this] { OnTurn(); }, holder_);
+  }
   if (ticket_->has_turn()) return OnTurn();
   awaits_ = Awaits::kTurn;
   // A client can't ask again for a part of an answer.
@@ -107,6 +125,8 @@ void Exchange::Open() {
 }
 
 void Exchange::Receive(const std::string& message) {
+  // The socket has to be read on, so it is the client's other calls that wait for this one.
+  if (pacer_ != nullptr) pacer_->AdmitWithinStream(message.size());
   if (stream_ != nullptr) stream_->Receive(message);
 }
 
@@ -125,10 +145,7 @@ void Exchange::Deliver(HttpAnswer piece) {
   // Small answers fit into the socket, and probes must not be cut off.
   constexpr size_t kUncountedBytesMax = 16 << 10;
   const bool has_data = wait_ > HttpWait::kQuorum && wait_ <= HttpWait::kCalls;
-  if (has_data && piece.body.size() > kUncountedBytesMax) {
-    unsent_bytes_ = piece.body.size();
-    resources_->AddUnsent(static_cast<ptrdiff_t>(unsent_bytes_));
-  }
+  SetUnsent(has_data && piece.body.size() > kUncountedBytesMax ? piece.body.size() : 0);
   ticket_.reset();
   Send(std::move(piece));
 }
@@ -143,7 +160,7 @@ void Exchange::Send(HttpAnswer piece) {
 
 void Exchange::OnTaken() {
   if (awaits_ != Awaits::kClient) return;
-  resources_->AddUnsent(-static_cast<ptrdiff_t>(std::exchange(unsent_bytes_, 0)));
+  SetUnsent(0);
   // After a heartbeat, the next piece has been asked for already.
   if (pacer_ == nullptr || sends_heartbeat_ || !pacer_->Defer([this] { AskForMore(); }))
     return AskForMore();

@@ -37,7 +37,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   ~Exchange();
 
   HttpWait wait() const { return wait_; }
-  // Returns whether the request waits for its client's rate limit, which then bounds its memory.
+  // Returns whether the request waits for its client's rate limit.
   bool is_delayed() const;
   void OnTaken();
   // Passes on a message of a WebSocket.
@@ -47,6 +47,8 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   // Says what the deadline is for.
   enum class Awaits { kTurn, kPiece, kClient };
 
+  // Counts the answer that waits for the client, or that is being made on the reserve.
+  void SetUnsent(size_t bytes);
   void AwaitRate();
   void Enter();
   void AskForMore();
@@ -65,6 +67,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   const HttpWait wait_;
   const Holder holder_;
   std::unique_ptr<CallPacer> pacer_;  // null: no rate limit applies
+  bool is_busy_ = false;
   bool is_admitted_ = false;
   std::string extra_fields_;
   std::shared_ptr<Turns::Ticket> ticket_;
@@ -75,6 +78,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   Awaits awaits_ = Awaits::kTurn;
   rpc::EventLoop::Clock::time_point sent_at_;
   size_t unsent_bytes_ = 0;
+  bool uses_reserve_ = false;  // for those
   bool has_head_ = false;
   bool sends_heartbeat_ = false;
   std::optional<HttpAnswer> behind_heartbeat_;

@@ -116,6 +116,7 @@ bool Http1Connection::CountRequest() {
   // An idle connection is counted with room for a request of this size, so probes always pass.
   constexpr size_t kIncludedBytes = 2 << 10;
   if (!resources_->limits.memory->is_limited()) return true;
+  request_memory_.SetHolder(origin_.holder());
   if (input_.empty()) input_.shrink_to_fit();
   const HttpRequest& request = reader_.request();
   size_t bytes = input_.capacity() + request.target.size();
@@ -182,8 +183,13 @@ void Http1Connection::BeginAnswer() {
   NoteRequest();
   deadline_.Clear();  // the exchange has its own
   if (input_.empty()) input_.shrink_to_fit();
+  const size_t body_bytes = reader_.request().body.capacity();
   exchange_ = Exchange::Begin(resources_, reader_.TakeRequest(), this);
-  if (exchange_->is_delayed()) current_.body_ticket.reset();
+  // Under a memory limit, turns for bodies are too few to wait with one. The budget counts it instead.
+  if (exchange_->is_delayed() && current_.body_ticket && resources_->limits.memory->is_limited() &&
+      request_memory_.TryResize(request_memory_.bytes() + body_bytes, MemoryBudget::kConnection)) {
+    current_.body_ticket.reset();
+  }
   if (exchange_->wait() != HttpWait::kEvents || current_.has_head) return;
   current_.listens = current_.closes = true;
   current_.body_ticket.reset();

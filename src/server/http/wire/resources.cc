@@ -41,7 +41,7 @@ void HttpResources::FitToBudget() {
     turns(wait).Resize(
         std::min({kTurnsAtOnce[static_cast<size_t>(wait)], limits.lists_at_once, lists}));
   unsent_bytes_max_ = memory.ForHttp(limits.unsent_bytes);
-  AddUnsent(0);
+  PauseIfFull();
 }
 
 HttpResources::Count HttpResources::CountOf(HttpWait wait) {
@@ -50,31 +50,51 @@ HttpResources::Count HttpResources::CountOf(HttpWait wait) {
   return wait <= HttpWait::kQuorum ? kProbes : kRequests;
 }
 
-bool HttpResources::Admit(HttpWait wait, Holder holder) {
-  const Count count = CountOf(wait);
+bool HttpResources::Occupy(HttpWait wait, Holder holder) {
+  if (CountOf(wait) == kProbes) return true;
   // Clients with few requests may take half of the probes' connections.
   const size_t wanted = busy_.total() + kConnectionsForProbes;
-  if (count != kProbes && wanted >= limits.connections &&
+  if (wanted >= limits.connections &&
       !busy_.MayUseReserve(holder, 1, kConnectionsForProbes / 2, wanted - limits.connections)) {
     return false;
   }
+  busy_.Add(holder, 1);
+  return true;
+}
+
+void HttpResources::Vacate(HttpWait wait, Holder holder) {
+  if (CountOf(wait) != kProbes) busy_.Remove(holder, 1);
+}
+
+bool HttpResources::Admit(HttpWait wait, Holder holder) {
+  const Count count = CountOf(wait);
   ShareLedger& ledger = counts_[count];
   if (!ledger.Admits(holder, 1, count == kStreams ? limits.streams : limits.requests,
                      ledger.total()))
     return false;
   ledger.Add(holder, 1);
-  if (count != kProbes) busy_.Add(holder, 1);
   return true;
 }
 
 void HttpResources::Dismiss(HttpWait wait, Holder holder) {
   counts_[CountOf(wait)].Remove(holder, 1);
-  if (CountOf(wait) != kProbes) busy_.Remove(holder, 1);
 }
 
-void HttpResources::AddUnsent(ptrdiff_t bytes) {
-  unsent_bytes_ += bytes;
-  if (is_full_ == (unsent_bytes_ > unsent_bytes_max_)) return;
+void HttpResources::ChangeUnsent(Holder holder, size_t before, size_t after, bool is_from_reserve) {
+  if (before == after) return;
+  unsent_.Add({holder.client}, after);
+  unsent_.Remove({holder.client}, before);
+  if (is_from_reserve) unsent_from_reserve_ += after - before;
+  PauseIfFull();
+}
+
+bool HttpResources::MayUseReserve(Holder holder) const {
+  return unsent_.MayUseReserve({holder.client}, kUnmadeAnswerBytes,
+                               ShareLedger::ReserveFor(unsent_bytes_max_), unsent_from_reserve_);
+}
+
+void HttpResources::PauseIfFull() {
+  if (is_full_ == (unsent_.total() > unsent_bytes_max_)) return;
   is_full_ = !is_full_;
   for (const HttpWait wait : kKindsWithData) turns(wait).Pause(is_full_);
 }

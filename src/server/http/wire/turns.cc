@@ -16,16 +16,20 @@ Turns::Ticket::~Ticket() {
 }
 
 std::shared_ptr<Turns::Ticket> Turns::Ask(std::function<void()> on_turn, Holder holder) {
+  if (taken_ < at_once_ && !is_paused_ && !has_waiting()) return TakeDespitePause();
   auto ticket = std::make_shared<Ticket>(this);
-  if (taken_ < at_once_ && !is_paused_ && !has_waiting()) {
-    ++taken_;
-    ticket->has_turn_ = true;
-  } else {
-    ticket->on_turn_ = std::move(on_turn);
-    ticket->place_ = std::make_shared<Ticket*>(ticket.get());
-    queue_.Push(holder, /*cost=*/1, ticket->place_);
-    ++waiting_;
-  }
+  ticket->on_turn_ = std::move(on_turn);
+  ticket->place_ = std::make_shared<Ticket*>(ticket.get());
+  queue_.Push(holder, /*cost=*/1, ticket->place_);
+  ++waiting_;
+  return ticket;
+}
+
+std::shared_ptr<Turns::Ticket> Turns::TakeDespitePause() {
+  if (taken_ >= at_once_) return nullptr;
+  auto ticket = std::make_shared<Ticket>(this);
+  ++taken_;
+  ticket->has_turn_ = true;
   return ticket;
 }
 

@@ -40,6 +40,9 @@ class Turns {
   void Resize(size_t at_once);
   // Gives out no more turns, or does so again.
   void Pause(bool is_paused);
+  bool is_paused() const { return is_paused_; }
+  // Returns a ticket with a turn, or null if all turns are taken.
+  std::shared_ptr<Ticket> TakeDespitePause();
   bool has_waiting() const { return waiting_ > 0; }
 
  private:

@@ -1,9 +1,7 @@
 #include "tools/ctl/activity/client_control.h"
 
-#include <arpa/inet.h>
 #include <fmt/core.h>
 
-#include <array>
 #include <functional>
 #include <vector>
 
@@ -11,6 +9,7 @@
 #include "common/cli/cli11.h"
 #include "common/formats/quantities.h"
 #include "common/formats/terminal.h"
+#include "common/net/canonical_host.h"
 #include "common/utf8.h"
 #include "rules.grpc.pb.h"
 #include "tools/ctl/activity/report_formats.h"
@@ -28,26 +27,6 @@ constexpr char kLoginFirst[] = "to log in, put --user before the command";
 const char* ClientKindName(ClientLimit::Kind kind) {
   if (kind == ClientLimit::USER) return "user";
   return kind == ClientLimit::CERTIFICATE ? "certificate" : "address";
-}
-
-// Returns an address as members write it.
-StatusOr<std::string> CanonicalHost(const std::string& text) {
-  if (text == "unix") return text;
-  const bool has_brackets = text.size() > 2 && text.front() == '[' && text.back() == ']';
-  const std::string bare = has_brackets ? text.substr(1, text.size() - 2) : text;
-  const size_t zone = std::min(bare.find('%'), bare.size());
-  std::array<char, INET6_ADDRSTRLEN> written{};
-  in6_addr bytes{};
-  if (inet_pton(AF_INET, bare.c_str(), &bytes) == 1) return bare;
-  if (inet_pton(AF_INET6, bare.substr(0, zone).c_str(), &bytes) != 1) {
-    return InvalidArgument("--address: '" + EscapeControls(text) +
-                           "' is no IP address; give one without a port, such as 10.0.0.7. "
-                           "'raftkvctl clients' lists them");
-  }
-  if (IN6_IS_ADDR_V4MAPPED(&bytes))
-    return std::string(inet_ntop(AF_INET, &bytes.s6_addr[12], written.data(), written.size()));
-  return fmt::format("[{}{}]", inet_ntop(AF_INET6, &bytes, written.data(), written.size()),
-                     bare.substr(zone));
 }
 
 // Returns 0 for a flag that was not given.
@@ -190,7 +169,13 @@ StatusOr<ClientLimit> ClientControl::ReadClient() const {
   ClientLimit client;
   if (address_) {
     client.set_kind(ClientLimit::ADDRESS);
-    RAFTKV_ASSIGN_OR_RETURN(*client.mutable_name(), CanonicalHost(*address_));
+    const std::optional<std::string> host = CanonicalHost(*address_);
+    if (!host) {
+      return InvalidArgument("--address: '" + EscapeControls(*address_) +
+                             "' is no IP address; give one without a port, such as 10.0.0.7. "
+                             "'raftkvctl clients' lists them");
+    }
+    client.set_name(*host);
     return client;
   }
   const std::string& name = user_ ? *user_ : *certificate_;

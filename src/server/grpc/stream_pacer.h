@@ -1,0 +1,35 @@
+// Holds both directions of a gRPC stream to its client's rate limit.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <utility>
+
+#include "server/activity/rate_limiter.h"
+
+namespace raftkv::server {
+
+// Only the loop's thread may use it.
+class StreamPacer {
+ public:
+  StreamPacer(RateLimiter* limiter, rpc::EventLoop* loop, const rpc::ConnectionOwner& client)
+      : responses_(limiter, loop, client), requests_(limiter, loop, client) {}
+
+  // Paces the opening of the stream, and what is sent to the client.
+  CallPacer& responses() { return responses_; }
+
+  // Returns whether the next request must wait. If so, `then` runs when it is time to ask again.
+  bool DefersRequest(uint64_t bytes, std::function<void()> then) {
+    if (!std::exchange(is_counted_, true)) requests_.AdmitWithinStream(bytes);
+    if (requests_.is_waiting() || requests_.Defer(std::move(then))) return true;
+    is_counted_ = false;
+    return false;
+  }
+
+ private:
+  CallPacer responses_;
+  CallPacer requests_;
+  bool is_counted_ = false;  // the next request
+};
+
+}  // namespace raftkv::server
