@@ -14,6 +14,7 @@
 #include <mutex>
 
 #include "server/http/http_ports.h"
+#include "server/http/wire/turns.h"
 #include "server/test_certificates.h"
 
 namespace raftkv::server {
@@ -365,6 +366,20 @@ TEST_P(HttpServerTest, AnotherClientDoesNotWaitForOneThatTakesNoAnswer) {
   slow.ReadTo("x");
   const Client other(address_, GetParam() ? certificates_.client() : nullptr, INADDR_LOOPBACK + 1);
   for (int i = 0; i < 5; ++i) ASSERT_TRUE(other.Get("/key").starts_with("HTTP/1.1 200"));
+}
+
+TEST(TurnsTest, AClientThatMayPassAPauseGetsTheNextFreeTurn) {
+  Turns turns(1, [](uint64_t client) { return client == 2; });
+  auto running = turns.Ask([] {}, {.client = 1});
+  const auto careless = turns.Ask([] {}, {.client = 1});
+  auto quiet = turns.Ask([] {}, {.client = 2});
+  turns.Pause(true);
+  running.reset();
+  EXPECT_TRUE(quiet->has_turn() && quiet->has_passed_pause());
+  quiet.reset();
+  EXPECT_FALSE(careless->has_turn());
+  turns.Pause(false);
+  EXPECT_TRUE(careless->has_turn() && !careless->has_passed_pause());
 }
 
 TEST_P(HttpServerTest, ClientsThatSayHalfGiveWay) {

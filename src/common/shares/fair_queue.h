@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <list>
 #include <map>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -39,17 +40,14 @@ class FairQueue {
   // These three need an item in the queue.
   const T& front() const { return FrontOf(clients_.Next()).item; }
   uint64_t front_cost() const { return FrontOf(clients_.Next()).cost; }
-  T Pop() {
-    Client& client = clients_.Next();
-    Connection& connection = client.waiting.Next();
-    clients_.Charge(&client);
-    client.waiting.Charge(&connection);
-    T item = std::move(connection.waiting.front().item);
-    connection.waiting.pop_front();
-    --size_;
-    Reorder(&client, &connection);
-    Reorder(&client);
-    return item;
+  T Pop() { return PopFrom(&clients_.Next()); }
+  // Pops the first item of the clients whose key `is_wanted`, if there is one.
+  template <typename Predicate>
+  std::optional<T> PopOfClients(const Predicate& is_wanted) {
+    for (const auto& [due, client] : clients_.order) {
+      if (is_wanted(client->key)) return PopFrom(client);
+    }
+    return std::nullopt;
   }
 
   // Removes the items for which `is_unwanted` holds, and returns them.
@@ -130,6 +128,17 @@ class FairQueue {
 
   static const Item& FrontOf(const Client& client) { return client.waiting.Next().waiting.front(); }
 
+  T PopFrom(Client* client) {
+    Connection& connection = client->waiting.Next();
+    clients_.Charge(client);
+    client->waiting.Charge(&connection);
+    T item = std::move(connection.waiting.front().item);
+    connection.waiting.pop_front();
+    --size_;
+    Reorder(client, &connection);
+    Reorder(client);
+    return item;
+  }
   static void Reorder(Client* client, Connection* connection) {
     if (connection->waiting.empty()) return client->waiting.Remove(connection);
     client->waiting.Place(connection, connection->waiting.front().cost);

@@ -25,6 +25,7 @@ class StreamPacer {
     is_counted_ = false;
     return false;
   }
+  bool is_deferring_request() const { return requests_.is_waiting(); }
 
  private:
   CallPacer responses_;

@@ -165,6 +165,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     const bool was_waiting = pacer_ && pacer_->responses().Cancel();
     if (was_waiting && handler_ == nullptr) Finish({Code::kCancelled, "context canceled"});
     if (handler_ == nullptr) return;
+    if (pacer_ && pacer_->is_deferring_request()) requests_.clear();
     requests_end_ = true;
     TellRead();
     handler_->OnCancelled();

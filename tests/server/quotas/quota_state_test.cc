@@ -152,6 +152,17 @@ TEST_F(QuotaStateTest, ADeleteCountsOnlyIfNoWriteHasEndedSinceItWasMeasured) {
   EXPECT_EQ(state_.Judge({0, 0}, {1, 5}, /*measured_at=*/7), kAdmit);
 }
 
+// As when Kubernetes updates an object that has just been deleted.
+TEST_F(QuotaStateTest, ATransactionWhoseBranchAddsNothingDoesNotWaitForUpdates) {
+  SetLimits(10, 100'000);
+  Use(10, 100'000);
+  state_.Reserve({0, 100});
+  state_.Reserve({0, 100});
+  state_.Release({0, 100}, /*number=*/7);
+  EXPECT_EQ(state_.Judge({0, 0}, {1, 4900}, /*measured_at=*/6), kAdmit);
+  EXPECT_EQ(state_.Judge({0, 0}, {1, 4901}, /*measured_at=*/6), QuotaVerdict::kWait);
+}
+
 TEST_F(QuotaStateTest, ForetellsTheFirstLimitFromTheLastMinutes) {
   SetLimits(10'000, 1'000'000);
   Use(0, 0);

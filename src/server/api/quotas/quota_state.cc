@@ -58,15 +58,14 @@ void QuotaState::Observe(const store::PrefixCounts::Count& count, Time now) {
 bool QuotaState::Fits(store::KeysAndBytes use, store::KeysAndBytes growth) const {
   if (!keys_.Takes(use.keys, growth.keys)) return false;
   if (bytes_.Takes(use.bytes, growth.bytes)) return true;
-  const int64_t base = std::max(bytes_.most.value_or(0), lowest_bytes_.value_or(count_.use.bytes));
   return growth.keys <= 0 && growth.bytes <= kSmallGrowthBytes &&
-         use.bytes + growth.bytes <= base + bytes_.margin();
+         use.bytes + growth.bytes <= bytes_.EndOfMargin(lowest_bytes_.value_or(count_.use.bytes));
 }
 
 store::KeysAndBytes QuotaState::Counted(store::KeysAndBytes growth,
                                         store::KeysAndBytes gross) const {
   const auto is_far_above = [](const Limit& limit, int64_t use, std::optional<int64_t> lowest) {
-    return limit.most && use > std::max(*limit.most, lowest.value_or(use)) + limit.margin();
+    return limit.most && use > limit.EndOfMargin(lowest.value_or(use));
   };
   const bool is_far = is_far_above(keys_, count_.use.keys, lowest_keys_) ||
                       is_far_above(bytes_, count_.use.bytes, lowest_bytes_);
@@ -78,9 +77,18 @@ QuotaVerdict QuotaState::Judge(store::KeysAndBytes growth, store::KeysAndBytes g
   if (rule_.warn_only() || OnlyGrowth(gross) == store::KeysAndBytes()) return QuotaVerdict::kAdmit;
   if (!Fits(count_.use, Counted(growth, gross))) return QuotaVerdict::kRefuse;
   if (counting_since_ && now_ - *counting_since_ < kCountPatience) return QuotaVerdict::kWait;
-  const bool is_alone = in_progress_ == store::KeysAndBytes() && last_release_ <= measured_at;
-  return is_alone || Fits(count_.use + in_progress_, gross) ? QuotaVerdict::kAdmit
-                                                            : QuotaVerdict::kWait;
+  if (Fits(count_.use + in_progress_, gross)) return QuotaVerdict::kAdmit;
+  const auto may_go = [&](const Limit& limit, int64_t store::KeysAndBytes::* of,
+                          std::optional<int64_t> lowest, uint64_t released_at) {
+    const int64_t use = count_.use.*of + in_progress_.*of;
+    if (limit.Takes(use, gross.*of)) return true;
+    if (in_progress_.*of == 0 && released_at <= measured_at) return true;
+    return growth.*of <= 0 && use + gross.*of <= limit.EndOfMargin(lowest.value_or(count_.use.*of));
+  };
+  return may_go(keys_, &store::KeysAndBytes::keys, lowest_keys_, keys_released_at_) &&
+                 may_go(bytes_, &store::KeysAndBytes::bytes, lowest_bytes_, bytes_released_at_)
+             ? QuotaVerdict::kAdmit
+             : QuotaVerdict::kWait;
 }
 
 // The use is not told, because the client may have no right to read the prefix.

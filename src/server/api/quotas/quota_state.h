@@ -44,7 +44,8 @@ class QuotaState {
   void Observe(const store::PrefixCounts::Count& count, Time now);
 
   // `gross` is the most that the write can add, whatever it finds to delete and whichever branch it
-  // takes. Both depend on other writes, so those that fit only by `growth` go one at a time.
+  // takes. Both depend on other writes, so those that fit only by `growth` must together stay
+  // within the margin, or go one at a time.
   // `measured_at` is the number of the last release before the write was measured.
   QuotaVerdict Judge(store::KeysAndBytes growth, store::KeysAndBytes gross,
                      uint64_t measured_at = UINT64_MAX) const;
@@ -57,7 +58,8 @@ class QuotaState {
   // The numbers of releases must ascend.
   void Release(store::KeysAndBytes growth, uint64_t number = 0) {
     in_progress_ += -OnlyGrowth(growth);
-    last_release_ = number;
+    if (growth.keys > 0) keys_released_at_ = number;
+    if (growth.bytes > 0) bytes_released_at_ = number;
   }
   // Takes note that a write is refused, and returns the error for its client.
   Status Refuse(store::KeysAndBytes growth);
@@ -75,6 +77,9 @@ class QuotaState {
     bool is_full = false;
 
     int64_t margin() const { return most.value_or(0) / kMarginsPerLimit; }
+    int64_t EndOfMargin(int64_t lowest_use) const {
+      return std::max(most.value_or(0), lowest_use) + margin();
+    }
     int64_t reopens_at() const { return most.value_or(0) - std::max<int64_t>(margin(), 1); }
     void Set(bool exists, uint64_t value);
     void Observe(int64_t use);
@@ -103,7 +108,9 @@ class QuotaState {
   std::optional<int64_t> lowest_bytes_;
   std::optional<int64_t> lowest_keys_;
   store::KeysAndBytes in_progress_;
-  uint64_t last_release_ = 0;
+  // The numbers of the last releases of each.
+  uint64_t keys_released_at_ = 0;
+  uint64_t bytes_released_at_ = 0;
   uint64_t refused_ = 0;
   std::deque<Sample> samples_;  // the oldest first
   bool was_told_full_ = false;

@@ -31,7 +31,7 @@ Exchange::~Exchange() {
   *client_left_ = true;
   ticket_.reset();  // first, because what follows may give out turns
   if (is_admitted_) resources_->Dismiss(wait_, holder_);
-  if (is_busy_) resources_->Vacate(wait_, holder_);
+  if (delays_connection_) resources_->RemoveDelayed();
   SetUnsent(0);
 }
 
@@ -41,11 +41,8 @@ void Exchange::SetUnsent(size_t bytes) {
   resources_->ChangeUnsent(holder_, before, bytes, used_reserve);
 }
 
-// A request waits for its rate before it takes a place that other clients need too. Only its
-// connection is taken already.
+// A request waits for its rate before it takes a place that other clients need too.
 void Exchange::AwaitRate() {
-  is_busy_ = resources_->Occupy(wait_, holder_);
-  if (!is_busy_) return OnDeadline();
   RateLimiter* const limiter = resources_->handler->LimiterFor(*request_, wait_);
   if (limiter == nullptr) return Enter();
   pacer_ = std::make_unique<CallPacer>(limiter, &resources_->loop,
@@ -54,12 +51,18 @@ void Exchange::AwaitRate() {
   const Status status = pacer_->Admit(request_->target.size() + request_->body.size(),
                                       /*is_stream=*/wait_ == HttpWait::kEvents, std::nullopt);
   if (!status.ok()) return Send(resources_->Refuse(*request_, RefusalOf(status)));
-  if (!pacer_->Defer([this] { Enter(); })) Enter();
+  if (!pacer_->Defer([this] { Enter(); })) return Enter();
+  if (!sink_->is_connection()) return;
+  delays_connection_ = resources_->AddDelayed();
+  if (delays_connection_) return;
+  pacer_->Cancel();
+  OnDeadline();
 }
 
 bool Exchange::is_delayed() const { return pacer_ != nullptr && pacer_->is_waiting(); }
 
 void Exchange::Enter() {
+  if (std::exchange(delays_connection_, false)) resources_->RemoveDelayed();
   is_admitted_ = resources_->Admit(wait_, holder_);
   if (is_admitted_) {
     AwaitTurn(wait_);
@@ -69,14 +72,7 @@ void Exchange::Enter() {
 }
 
 void Exchange::AwaitTurn(HttpWait wait) {
-  Turns& turns = resources_->turns(wait);
-  if (turns.is_paused() && resources_->MayUseReserve(holder_)) ticket_ = turns.TakeDespitePause();
-  if (ticket_ != nullptr) {
-    uses_reserve_ = true;
-    SetUnsent(HttpResources::kUnmadeAnswerBytes);
-  } else {
-    ticket_ = turns.Ask([this] { OnTurn(); }, holder_);
-  }
+  ticket_ = resources_->turns(wait).Ask([this] { OnTurn(); }, holder_);
   if (ticket_->has_turn()) return OnTurn();
   awaits_ = Awaits::kTurn;
   // A client can't ask again for a part of an answer.
@@ -86,6 +82,8 @@ void Exchange::AwaitTurn(HttpWait wait) {
 }
 
 void Exchange::OnTurn() {
+  uses_reserve_ = ticket_->has_passed_pause();
+  if (uses_reserve_) SetUnsent(HttpResources::kUnmadeAnswerBytes);
   awaits_ = Awaits::kPiece;
   deadline_.Clear();
   if (wait_ >= HttpWait::kCalls && !has_head_) return Open();
@@ -125,8 +123,6 @@ void Exchange::Open() {
 }
 
 void Exchange::Receive(const std::string& message) {
-  // The socket has to be read on, so it is the client's other calls that wait for this one.
-  if (pacer_ != nullptr) pacer_->AdmitWithinStream(message.size());
   if (stream_ != nullptr) stream_->Receive(message);
 }
 

@@ -25,6 +25,8 @@ class AnswerSink {
   virtual void Send(HttpAnswer piece) = 0;
   // Breaks the answer off, and destroys the exchange soon.
   virtual void Abort() = 0;
+  // Returns whether the request takes up a whole connection, as with HTTP/1.
+  virtual bool is_connection() const { return false; }
 };
 
 // Only the loop's thread may use it. Destroying it tells the handler that the client has gone.
@@ -67,7 +69,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   const HttpWait wait_;
   const Holder holder_;
   std::unique_ptr<CallPacer> pacer_;  // null: no rate limit applies
-  bool is_busy_ = false;
+  bool delays_connection_ = false;
   bool is_admitted_ = false;
   std::string extra_fields_;
   std::shared_ptr<Turns::Ticket> ticket_;

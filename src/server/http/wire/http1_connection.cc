@@ -185,8 +185,8 @@ void Http1Connection::BeginAnswer() {
   if (input_.empty()) input_.shrink_to_fit();
   const size_t body_bytes = reader_.request().body.capacity();
   exchange_ = Exchange::Begin(resources_, reader_.TakeRequest(), this);
-  // Under a memory limit, turns for bodies are too few to wait with one. The budget counts it instead.
-  if (exchange_->is_delayed() && current_.body_ticket && resources_->limits.memory->is_limited() &&
+  // Other clients need the turns for bodies. So while this one waits for its rate, the budget counts it.
+  if (exchange_->is_delayed() && current_.body_ticket &&
       request_memory_.TryResize(request_memory_.bytes() + body_bytes, MemoryBudget::kConnection)) {
     current_.body_ticket.reset();
   }

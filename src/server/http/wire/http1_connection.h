@@ -26,6 +26,7 @@ class Http1Connection final : public AnswerSink, public rpc::EventLoop::Socket {
 
   void Send(HttpAnswer piece) override;
   void Abort() override;
+  bool is_connection() const override { return true; }
   void OnReady(uint32_t events) override;
   void Flush() override;
 

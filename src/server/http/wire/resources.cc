@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 #include <numeric>
+#include <utility>
 
 namespace raftkv::server {
 namespace {
@@ -26,7 +27,8 @@ HttpResources::HttpResources(const HttpLimits& own_limits, const HttpHandler* ow
       handler(own_handler),
       threads(std::accumulate(kTurnsAtOnce, kTurnsAtOnce + kKindsWithThreads, size_t{0}), "http"),
       piece_threads(2, "http-pieces") {
-  for (const size_t usual : kTurnsAtOnce) turns_.emplace_back(usual);
+  for (const size_t usual : kTurnsAtOnce)
+    turns_.emplace_back(usual, [this](uint64_t client) { return MayUseReserve(client); });
   (void)limits.memory->HasChanged(&seen_budget_);
   FitToBudget();
 }
@@ -50,34 +52,32 @@ HttpResources::Count HttpResources::CountOf(HttpWait wait) {
   return wait <= HttpWait::kQuorum ? kProbes : kRequests;
 }
 
-bool HttpResources::Occupy(HttpWait wait, Holder holder) {
-  if (CountOf(wait) == kProbes) return true;
-  // Clients with few requests may take half of the probes' connections.
-  const size_t wanted = busy_.total() + kConnectionsForProbes;
-  if (wanted >= limits.connections &&
-      !busy_.MayUseReserve(holder, 1, kConnectionsForProbes / 2, wanted - limits.connections)) {
-    return false;
-  }
-  busy_.Add(holder, 1);
+bool HttpResources::AddDelayed() {
+  if (delayed_ >= limits.connections / 2) return false;
+  ++delayed_;
   return true;
-}
-
-void HttpResources::Vacate(HttpWait wait, Holder holder) {
-  if (CountOf(wait) != kProbes) busy_.Remove(holder, 1);
 }
 
 bool HttpResources::Admit(HttpWait wait, Holder holder) {
   const Count count = CountOf(wait);
+  // Clients with few requests may take half of the probes' connections.
+  const size_t wanted = busy_.total() + kConnectionsForProbes;
+  if (count != kProbes && wanted >= limits.connections &&
+      !busy_.MayUseReserve(holder, 1, kConnectionsForProbes / 2, wanted - limits.connections)) {
+    return false;
+  }
   ShareLedger& ledger = counts_[count];
   if (!ledger.Admits(holder, 1, count == kStreams ? limits.streams : limits.requests,
                      ledger.total()))
     return false;
   ledger.Add(holder, 1);
+  if (count != kProbes) busy_.Add(holder, 1);
   return true;
 }
 
 void HttpResources::Dismiss(HttpWait wait, Holder holder) {
   counts_[CountOf(wait)].Remove(holder, 1);
+  if (CountOf(wait) != kProbes) busy_.Remove(holder, 1);
 }
 
 void HttpResources::ChangeUnsent(Holder holder, size_t before, size_t after, bool is_from_reserve) {
@@ -88,14 +88,14 @@ void HttpResources::ChangeUnsent(Holder holder, size_t before, size_t after, boo
   PauseIfFull();
 }
 
-bool HttpResources::MayUseReserve(Holder holder) const {
-  return unsent_.MayUseReserve({holder.client}, kUnmadeAnswerBytes,
+bool HttpResources::MayUseReserve(uint64_t client) const {
+  return unsent_.MayUseReserve({client}, kUnmadeAnswerBytes,
                                ShareLedger::ReserveFor(unsent_bytes_max_), unsent_from_reserve_);
 }
 
 void HttpResources::PauseIfFull() {
-  if (is_full_ == (unsent_.total() > unsent_bytes_max_)) return;
-  is_full_ = !is_full_;
+  const bool was_full = std::exchange(is_full_, unsent_.total() > unsent_bytes_max_);
+  if (!was_full && !is_full_) return;
   for (const HttpWait wait : kKindsWithData) turns(wait).Pause(is_full_);
 }
 

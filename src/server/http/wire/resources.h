@@ -20,9 +20,9 @@ class HttpResources {
   // `own_handler` must outlive this object.
   HttpResources(const HttpLimits& own_limits, const HttpHandler* own_handler);
 
-  // Counts a request's connection as busy. Returns false if probes need the rest, unless `holder` has few.
-  bool Occupy(HttpWait wait, Holder holder);
-  void Vacate(HttpWait wait, Holder holder);
+  // Counts a connection whose request waits for its rate. Returns false if half of them do already.
+  bool AddDelayed();
+  void RemoveDelayed() { --delayed_; }
   // Counts a request. Returns false if there are too many of its kind, unless `holder` has few.
   bool Admit(HttpWait wait, Holder holder);
   void Dismiss(HttpWait wait, Holder holder);
@@ -37,9 +37,7 @@ class HttpResources {
 
   // Counts the bytes of an answer that its client has not taken. Too many pause the turns for keys.
   void ChangeUnsent(Holder holder, size_t before, size_t after, bool is_from_reserve);
-  // Returns whether the client has so few of those that one more answer may be made during a pause.
-  bool MayUseReserve(Holder holder) const;
-  // Such an answer counts as this much until it is made.
+  // An answer that is begun during such a pause counts as this much until it is made.
   static constexpr size_t kUnmadeAnswerBytes = 64 << 10;
   bool has_waiting_for_memory();
 
@@ -57,12 +55,14 @@ class HttpResources {
   static Count CountOf(HttpWait wait);
   void FitToBudget();
   void PauseIfFull();
+  bool MayUseReserve(uint64_t client) const;
 
   std::deque<Turns> turns_;
   Turns large_bodies_{0};
   std::array<ShareLedger, kCounts> counts_;
   ShareLedger busy_;    // all but the probes
   ShareLedger unsent_;  // by client alone, because the size of a new connection's answer is unknown
+  size_t delayed_ = 0;
   size_t unsent_from_reserve_ = 0;
   size_t unsent_bytes_max_ = 0;
   bool is_full_ = false;  // of unsent bytes

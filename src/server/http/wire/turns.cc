@@ -16,20 +16,15 @@ Turns::Ticket::~Ticket() {
 }
 
 std::shared_ptr<Turns::Ticket> Turns::Ask(std::function<void()> on_turn, Holder holder) {
-  if (taken_ < at_once_ && !is_paused_ && !has_waiting()) return TakeDespitePause();
   auto ticket = std::make_shared<Ticket>(this);
-  ticket->on_turn_ = std::move(on_turn);
-  ticket->place_ = std::make_shared<Ticket*>(ticket.get());
-  queue_.Push(holder, /*cost=*/1, ticket->place_);
-  ++waiting_;
-  return ticket;
-}
-
-std::shared_ptr<Turns::Ticket> Turns::TakeDespitePause() {
-  if (taken_ >= at_once_) return nullptr;
-  auto ticket = std::make_shared<Ticket>(this);
-  ++taken_;
-  ticket->has_turn_ = true;
+  if (taken_ < at_once_ && (is_paused_ ? may_pass_(holder.client) : !has_waiting())) {
+    Give(ticket.get());
+  } else {
+    ticket->on_turn_ = std::move(on_turn);
+    ticket->place_ = std::make_shared<Ticket*>(ticket.get());
+    queue_.Push(holder, /*cost=*/1, ticket->place_);
+    ++waiting_;
+  }
   return ticket;
 }
 
@@ -43,15 +38,22 @@ void Turns::Pause(bool is_paused) {
   GiveTurns();
 }
 
+void Turns::Give(Ticket* ticket) {
+  ++taken_;
+  ticket->has_turn_ = true;
+  ticket->has_passed_pause_ = is_paused_;
+}
+
 void Turns::GiveTurns() {
   // A turn may end at once. A loop then does what would otherwise be a deep recursion.
   if (std::exchange(is_giving_, true)) return;
-  while (taken_ < at_once_ && !is_paused_ && has_waiting()) {
-    Ticket* const next = *queue_.Pop();
+  while (taken_ < at_once_ && has_waiting()) {
+    const auto place = is_paused_ ? queue_.PopOfClients(may_pass_) : queue_.Pop();
+    if (!place) break;
+    Ticket* const next = **place;
     if (next == nullptr) continue;
     --waiting_;
-    ++taken_;
-    next->has_turn_ = true;
+    Give(next);
     std::exchange(next->on_turn_, nullptr)();
   }
   is_giving_ = false;

@@ -2,8 +2,10 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
 
 #include "common/shares/fair_queue.h"
 
@@ -21,34 +23,40 @@ class Turns {
     Ticket& operator=(const Ticket&) = delete;
 
     bool has_turn() const { return has_turn_; }
+    bool has_passed_pause() const { return has_passed_pause_; }
 
    private:
     friend class Turns;
 
     Turns* const turns_;
     bool has_turn_ = false;
+    bool has_passed_pause_ = false;
     std::function<void()> on_turn_;
     std::shared_ptr<Ticket*> place_;  // in the queue, which it leaves by setting this to null
   };
 
-  explicit Turns(size_t at_once) : at_once_(at_once) {}
+  // Says whether a client gets a turn even during a pause.
+  using MayPass = std::function<bool(uint64_t client)>;
+
+  // `may_pass` is needed only for Pause.
+  explicit Turns(size_t at_once, MayPass may_pass = nullptr)
+      : at_once_(at_once), may_pass_(std::move(may_pass)) {}
 
   // Returns a ticket. If that has no turn yet, `on_turn` is called when it gets one.
   std::shared_ptr<Ticket> Ask(std::function<void()> on_turn, Holder holder = {});
 
   // Changes how many turns there are. Those that were given out go on.
   void Resize(size_t at_once);
-  // Gives out no more turns, or does so again.
+  // Gives out turns only to clients that may pass, or to all again. Call it again when more may pass.
   void Pause(bool is_paused);
-  bool is_paused() const { return is_paused_; }
-  // Returns a ticket with a turn, or null if all turns are taken.
-  std::shared_ptr<Ticket> TakeDespitePause();
   bool has_waiting() const { return waiting_ > 0; }
 
  private:
   void GiveTurns();
+  void Give(Ticket* ticket);
 
   size_t at_once_;
+  const MayPass may_pass_;
   size_t taken_ = 0;
   bool is_paused_ = false;
   bool is_giving_ = false;
