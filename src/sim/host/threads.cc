@@ -5,6 +5,17 @@
 #include "sim/cluster.h"
 
 namespace raftkv::sim {
+namespace {
+
+uint64_t ManifestBytes(const SimDisk& disk) {
+  uint64_t bytes = 0;
+  for (const std::string& path : disk.Files()) {
+    if (path.find("/MANIFEST-") != std::string::npos) bytes += disk.Find(path)->data.size();
+  }
+  return bytes;
+}
+
+}  // namespace
 
 template <typename Work>
 void Threads::Schedule(Task task, bool is_wanted, uint64_t delay_max_us, Work work) {
@@ -99,7 +110,8 @@ void Threads::Apply() {
   });
 }
 
-// A flush may use the reserve, which is there for it. An automatic merge of the applied state may not.
+// A flush may use the reserve, which is there for it. An automatic merge of the applied state may not,
+// except for its record in the MANIFEST and for one empty table (store/files/reserve_file_system.cc).
 void Threads::RunRocksDb() {
   if (!world_->plan().HasOnly(Fault::kFilling)) return node_.RunBackgroundWork();
   store::Engine* const engine = node_.engine();
@@ -110,13 +122,16 @@ void Threads::RunRocksDb() {
   SimDisk& disk = node_.disk();
   const auto before = look();
   const uint64_t free = disk.free_bytes();
-  const uint64_t allowed = disk.bytes() + free - std::min(free, engine->reserve_bytes()) + 4096;
+  const uint64_t room = std::max<uint64_t>(free - std::min(free, engine->reserve_bytes()), 4096);
+  const uint64_t allowed_before_record = disk.bytes() + room - ManifestBytes(disk);
   disk.TakePeakBytes();
   node_.RunBackgroundWork();
   const auto after = look();
-  if (after.first == before.first && after.second != before.second &&
-      disk.TakePeakBytes() > allowed) {
-    throw Violation(host_->name() + ": an automatic merge has used the reserve");
+  const uint64_t allowed = allowed_before_record + ManifestBytes(disk);
+  const uint64_t peak = disk.TakePeakBytes();
+  if (after.first == before.first && after.second != before.second && peak > allowed) {
+    throw Violation(host_->name() + ": an automatic merge has used the reserve, by " +
+                    std::to_string(peak - allowed) + " bytes");
   }
 }
 
