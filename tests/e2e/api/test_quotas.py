@@ -186,9 +186,9 @@ def test_transactions_whose_compares_come_true_later_stop_soon_above_the_limit(m
     for number in range(40):
         # The transaction is judged while the put before it is still on its way through the log.
         flag = b"%d" % number
+        is_set = rpc.Compare(key=b"flag", target=rpc.Compare.VALUE, value=flag)
         calls = [stub.Put.future(rpc.PutRequest(key=b"flag", value=flag)),
-                 stub.Txn.future(rpc.TxnRequest(compare=[rpc.Compare(key=b"flag", target=rpc.Compare.VALUE, value=flag)],
-                                                success=[op_put(b"/late/" + flag, b"v")]))]
+                 stub.Txn.future(rpc.TxnRequest(compare=[is_set], success=[op_put(b"/late/" + flag, b"v")]))]
         assert {call.code() for call in calls} <= {grpc.StatusCode.OK, grpc.StatusCode.RESOURCE_EXHAUSTED}
     assert node.client.prefix(b"/late/", count_only=True).count <= 22  # 5% more, and the write that passes that
 

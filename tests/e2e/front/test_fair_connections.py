@@ -134,7 +134,8 @@ def test_a_leak_keeps_nobody_out_and_is_named(make_cluster, connect, tmp_path, f
         each.version()
 
     # On a slow machine, the first silent connections have timed out by now.
-    wait_until(lambda: connections_of(node, OWN) > 50 or leak(connect, port, 100, first_bytes, tls), "the leak is listed")
+    wait_until(lambda: connections_of(node, OWN) > 50 or leak(connect, port, 100, first_bytes, tls),
+               "the leak is listed")
     assert connections_of(node, "127.0.0.3") == 3
     doctor = run_raftkvctl([node], "doctor")
     assert f"{OWN} now holds the most" in doctor.stdout.decode() and not doctor.stderr, doctor
