@@ -358,13 +358,17 @@ TEST_P(HttpServerTest, AClientThatTakesNoAnswerGivesWayWhenOthersNeedTheMemory) 
   EXPECT_LT(slow.ReadToEnd().size(), size_t{31} << 20);
 }
 
-TEST_P(HttpServerTest, AnotherClientDoesNotWaitForOneThatTakesNoAnswer) {
+// With TLS, all connections of these tests have the same certificate, and so are one client.
+using HttpOfTwoClientsTest = HttpServerTest;
+INSTANTIATE_TEST_SUITE_P(WithoutTls, HttpOfTwoClientsTest, testing::Values(false));
+
+TEST_P(HttpOfTwoClientsTest, AnotherClientDoesNotWaitForOneThatTakesNoAnswer) {
   Start({.unsent_bytes = 1 << 20, .patience = std::chrono::hours(1)});
   handler_.LetGo();
   const Client slow = Connect();
   slow.Send("GET /data HTTP/1.1\r\nHost: a\r\n\r\n");
   slow.ReadTo("x");
-  const Client other(address_, GetParam() ? certificates_.client() : nullptr, INADDR_LOOPBACK + 1);
+  const Client other(address_, /*context=*/nullptr, INADDR_LOOPBACK + 1);
   for (int i = 0; i < 5; ++i) ASSERT_TRUE(other.Get("/key").starts_with("HTTP/1.1 200"));
 }
 

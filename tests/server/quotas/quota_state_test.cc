@@ -48,15 +48,20 @@ TEST_F(QuotaStateTest, TakesKeysUpToTheLimitAndReopensWithAMargin) {
   EXPECT_EQ(state_.Judge({5, 5}), kAdmit);
 }
 
-TEST_F(QuotaStateTest, WritesThatCountOnTheirDeletesGoOneAtATimeAndOnlyWithinTheMargin) {
+TEST_F(QuotaStateTest, WritesThatCountOnTheirDeletesShareTheMarginAndThenGoOneAtATime) {
   SetLimits(100, {});
   Use(100, 0);
+  for (int i = 0; i < 5; ++i) {
+    EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kAdmit);
+    state_.Reserve({1, 5});
+  }
+  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kWait);
+  state_.Release({5, 25});
+  Use(105, 0);
   EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kAdmit);
   state_.Reserve({1, 5});
   EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kWait);
   state_.Release({1, 5});
-  Use(105, 0);
-  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kAdmit);
   Use(106, 0);
   EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kRefuse);
 }
