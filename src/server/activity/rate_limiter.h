@@ -98,7 +98,7 @@ class CallPacer {
   const rpc::ConnectionOwner client_;
   std::optional<uint64_t> prepaid_bytes_;  // until a call that is no stream has its response
   rpc::EventLoop::Clock::time_point until_;
-  uint64_t limits_version_ = 0;  // from which `until_` comes
+  uint64_t limits_version_ = 0;  // of the limits that `until_` was computed from
   rpc::EventLoop::Timer timer_;
   std::function<void()> then_;
 };

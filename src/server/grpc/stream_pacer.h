@@ -30,7 +30,7 @@ class StreamPacer {
  private:
   CallPacer responses_;
   CallPacer requests_;
-  bool is_counted_ = false;  // the next request
+  bool is_counted_ = false;  // the next request has been charged already
 };
 
 }  // namespace raftkv::server

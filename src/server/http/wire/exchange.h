@@ -80,7 +80,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   Awaits awaits_ = Awaits::kTurn;
   rpc::EventLoop::Clock::time_point sent_at_;
   size_t unsent_bytes_ = 0;
-  bool uses_reserve_ = false;  // for those
+  bool uses_reserve_ = false;  // `unsent_bytes_` count against the reserve
   bool has_head_ = false;
   bool sends_heartbeat_ = false;
   std::optional<HttpAnswer> behind_heartbeat_;
