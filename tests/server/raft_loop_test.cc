@@ -116,7 +116,8 @@ TEST_F(RaftLoopTest, AFollowerWakesUpForWhatItWaitsFor) {
 
 // All that waited for a leader would be more than a link takes at once.
 TEST_F(RaftLoopTest, WritesAreForwardedInPieces) {
-  options_.request_timeout = seconds(5);
+  // The leader never answers, so a write that waited for room in the window would wait for good.
+  options_.requests.window.cost_first = 4 << 20;
   SilentPeer leader(NodeId(2));
   LoopNode node(dir_, 3, options_, {{2, leader.port()}});
   std::vector<std::future<store::ApplyResult>> puts;
