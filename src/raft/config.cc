@@ -98,12 +98,15 @@ void Core::FollowMembership() {
 
 // A configuration that is committed may ask for what comes next: from a joint one to the new one,
 // and from the leader that is not in it to resign.
-void Core::ContinueConfigChange() {
+void Core::ContinueConfigChange(bool has_tried_transfer) {
   if (!HasCommittedInTerm() || config_index() > log_.commit() || !transfer_target_.none()) return;
   if (membership().IsJoint()) {
     Membership next = membership();
     next.outgoing.clear();
     AppendConfig(Succeeding(membership(), std::move(next)));
+  } else if (membership().IsLearner(id()) && !has_tried_transfer) {
+    // The successor must have the whole log first. Otherwise another voter may have more, and refuse it.
+    (void)TransferLeadership(NodeId());
   } else if (!membership().IsVoter(id())) {
     // All that was proposed may still be committed, by the one that takes over.
     const NodeId successor = MostCaughtUpVoter();

@@ -393,7 +393,7 @@ class Core {
   // config.cc
   void AppendConfig(const Membership& next);
   void FollowMembership();
-  void ContinueConfigChange();
+  void ContinueConfigChange(bool has_tried_transfer = false);
 
   // snapshots.cc
   void SettleBySnapshot(LogPosition last, const std::vector<Entry>& removed);

@@ -28,7 +28,7 @@ void Core::TickLeader() {
   for (auto& [peer, progress] : peers_) MeasureRound(progress);
   if (!transfer_target_.none() && ++transfer_elapsed_ >= options_.election_ticks) {
     transfer_target_ = NodeId();
-    ContinueConfigChange();
+    ContinueConfigChange(/*has_tried_transfer=*/true);
     if (role_ != Role::kLeader) return;
   }
   if (++election_elapsed_ >= options_.election_ticks) {

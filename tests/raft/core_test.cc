@@ -346,6 +346,39 @@ TEST_F(LearnerTest, HowMuchIsWrittenMeanwhileIsNoMatter) {
   EXPECT_TRUE(CaughtUp());
 }
 
+// Node 1 leads, and has just given up its vote. Node 2 lacks one entry.
+class DemotedLeaderTest : public LearnerTest {
+ protected:
+  DemotedLeaderTest() {
+    const Membership target{.voters = {NodeId(2)}, .learners = {NodeId(1), NodeId(4)}};
+    const Index demotion = core().ProposeConfig(target)->index;
+    EXPECT_TRUE(core().Propose(std::vector<Payload>{Bytes(1)}).ok());
+    Sent();
+    Step(2, 1, AppendResponse{.match = demotion});
+  }
+
+  bool SendsTimeoutNow() {
+    return std::ranges::any_of(
+        Sent(), [](const std::string& message) { return message.ends_with("TimeoutNow"); });
+  }
+};
+
+TEST_F(DemotedLeaderTest, ItsSuccessorGetsTheWholeLogFirst) {
+  EXPECT_FALSE(SendsTimeoutNow());
+  EXPECT_FALSE(core().Propose(std::vector<Payload>{Bytes(1)}).ok());
+  Step(2, 1, AppendResponse{.match = core().last_index()});
+  EXPECT_TRUE(SendsTimeoutNow());
+}
+
+TEST_F(DemotedLeaderTest, ItStepsDownIfNobodyTakesOver) {
+  for (int tick = 0; tick < 30; ++tick) {
+    core().Tick();
+    Step(2, 1, HeartbeatResponse{});
+    Sent();
+  }
+  EXPECT_EQ(core().role(), Role::kFollower);
+}
+
 TEST_F(LearnerTest, ARoundOfAnElectionTimeoutIsTooLong) {
   for (int tick = 0; tick < 100; ++tick) {
     Pass(1, Ago(10));
