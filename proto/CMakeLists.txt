@@ -9,7 +9,7 @@ else()
 endif()
 
 set(messages "")
-foreach(name auth kv rpc rights lock election monitor activity revisions recovery raft health reflection etcd_files rules)
+foreach(name auth kv rpc rights lock election monitor activity revisions recovery raft health reflection etcd_files rules cluster)
   add_custom_command(
     OUTPUT ${generated}/${name}.pb.cc ${generated}/${name}.pb.h
     COMMAND protobuf::protoc --cpp_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR} ${name}.proto
@@ -20,7 +20,7 @@ foreach(name auth kv rpc rights lock election monitor activity revisions recover
   list(APPEND messages ${generated}/${name}.pb.cc)
   list(APPEND headers ${generated}/${name}.pb.h)
 endforeach()
-foreach(name rpc lock monitor activity revisions recovery health raft rules)
+foreach(name rpc lock monitor activity revisions recovery health raft rules cluster)
   add_custom_command(
     OUTPUT ${generated}/${name}.grpc.pb.cc ${generated}/${name}.grpc.pb.h
     COMMAND protobuf::protoc --grpc_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR}
@@ -37,7 +37,7 @@ set_target_properties(raftkv_proto PROPERTIES UNITY_BUILD_MODE GROUP)
 foreach(name kv rpc raft)
   set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES UNITY_GROUP frequent)
 endforeach()
-foreach(name auth rights lock election monitor activity revisions recovery health reflection etcd_files rules)
+foreach(name auth rights lock election monitor activity revisions recovery health reflection etcd_files rules cluster)
   set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES UNITY_GROUP rare)
 endforeach()
 target_include_directories(raftkv_proto SYSTEM PUBLIC ${generated})
@@ -52,6 +52,6 @@ target_compile_options(raftkv_peer_grpc PRIVATE ${RAFTKV_COLD_CODE})
 add_library(raftkv_grpc STATIC
   ${generated}/rpc.grpc.pb.cc ${generated}/lock.grpc.pb.cc ${generated}/monitor.grpc.pb.cc ${generated}/activity.grpc.pb.cc
   ${generated}/revisions.grpc.pb.cc ${generated}/recovery.grpc.pb.cc ${generated}/health.grpc.pb.cc
-  ${generated}/rules.grpc.pb.cc)
+  ${generated}/rules.grpc.pb.cc ${generated}/cluster.grpc.pb.cc)
 target_link_libraries(raftkv_grpc PUBLIC raftkv_proto gRPC::grpc++)
 target_compile_options(raftkv_grpc PRIVATE ${RAFTKV_TOOL_CODE})

@@ -171,7 +171,7 @@ Status ErrReadTooLarge(size_t bytes_max) {
 Status ErrMembersTooOld() {
   return {Code::kFailedPrecondition,
           "raftkv: some member runs a version that does not know this kind of write; upgrade all "
-          "members first"};
+          "members first. If the upgrade is held, run raftkvctl upgrade finalize"};
 }
 
 Status ErrNoSpace() {

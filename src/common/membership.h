@@ -19,6 +19,15 @@ struct MemberInfo {
   // Set for a learner that was added to become a voter. The leader promotes it once it has caught
   // up; until then it does not count for the quorum.
   bool promote = false;
+  std::string site = {};  // the data centre that it runs in; empty if none was named
+  // A leader hands over to a healthy voter with a higher number (server/health/leader_preference.h).
+  uint8_t leader_priority = 0;
+  // Only for a member that a recovery has left out: when it comes back, it gets no vote.
+  bool returns_as_learner = false;
+
+  // Returns whether any of the last three is set. They need kFeatureLevelOfSites.
+  bool has_placement() const { return !site.empty() || leader_priority != 0 || returns_as_learner; }
+  void ClearPlacement() { *this = {peer_urls, promote}; }
 
   bool operator==(const MemberInfo&) const = default;
 };
@@ -45,6 +54,22 @@ struct Membership {
   bool IsJoint() const { return !outgoing.empty(); }
   // Returns all members, in order of id.
   std::set<NodeId> All() const;
+  // Returns a member's details, which are empty if it has no entry.
+  const MemberInfo& InfoOf(NodeId id) const;
+
+  // Returns whether the member votes, or will once it has caught up.
+  bool IsMeantToVote(NodeId id) const {
+    return voters.contains(id) || (learners.contains(id) && InfoOf(id).promote);
+  }
+  // A standby is a learner by choice that has a site. Unlike other learners, it serves clients.
+  bool IsStandby(NodeId id) const {
+    return learners.contains(id) && !InfoOf(id).promote && !InfoOf(id).site.empty();
+  }
+  std::set<NodeId> MembersAt(const std::string& site) const;
+  // A site is active if any of its members is meant to vote.
+  bool IsActive(const std::string& site) const;
+  // Returns whether MemberInfo::has_placement is true of any entry.
+  bool HasPlacements() const;
 
   bool operator==(const Membership&) const = default;
 };

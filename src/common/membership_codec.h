@@ -7,6 +7,10 @@
 //   info: a count, then for each member, by ascending id: id, u8 flags (bit 0: promote),
 //         a count of peer URLs, each a length and its bytes
 //
+// Version 3 is written only if a member has a placement (MemberInfo::has_placement), so that older
+// programs can read all other clusters. Bit 1 of the flags is returns_as_learner. After its peer URLs,
+// each member has u8 leader priority, and its site as a length and bytes.
+//
 // Version 1 had no version byte of its own (the record's was 1) and ended after the learners; only
 // raft_meta ever held it (src/wal/entry_codec.h).
 #pragma once
@@ -21,7 +25,7 @@
 
 namespace raftkv {
 
-inline constexpr uint8_t kMembershipVersion = 2;
+inline constexpr uint8_t kMembershipVersion = 3;  // the highest that can be read
 
 // Encodes `membership`. The result starts with the version byte.
 std::string EncodeMembership(const Membership& membership);

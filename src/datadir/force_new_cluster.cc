@@ -36,16 +36,6 @@ StatusOr<uint64_t> LastStamp(const Recovered& recovered) {
   return applied.time_ms;
 }
 
-Membership AloneIn(Membership members, NodeId self, const std::vector<std::string>& peer_urls) {
-  members.removed.merge(members.All());
-  members.removed.erase(self);
-  members.voters = {self};
-  members.outgoing.clear();
-  members.learners.clear();
-  members.info[self] = {peer_urls, /*promote=*/false};
-  return members;
-}
-
 // Estimates the revision at the end of the log. Except for a raise, an entry nearly always makes one
 // revision at most.
 StatusOr<int64_t> LastRevision(const Recovered& recovered) {
@@ -106,6 +96,7 @@ StatusOr<Survivor> ExamineSurvivor(store::Engine* engine, const Recovered& recov
                   "a backup");
   }
   survivor.history = recovered.history;
+  survivor.feature_level = LowestPublishedLevel(survivor.membership, recovered.published);
   survivor.unconfirmed = survivor.last.index - recovered.ReplayTo();
   survivor.lost_acknowledged = !recovered.verdict.lost.empty();
   RAFTKV_ASSIGN_OR_RETURN(const uint64_t stamp_ms, LastStamp(recovered));
@@ -113,6 +104,31 @@ StatusOr<Survivor> ExamineSurvivor(store::Engine* engine, const Recovered& recov
   if (!calendar.empty())
     survivor.last_write_ms = calendar.TimeOfEntry(survivor.last.index, stamp_ms);
   return survivor;
+}
+
+ReturningRoles RolesAfterRecovery(const Survivor& survivor, bool is_takeover) {
+  const Membership& members = survivor.membership;
+  const std::string& site = members.InfoOf(survivor.identity.node).site;
+  if (!site.empty() && (is_takeover || !members.IsActive(site)))
+    return ReturningRoles::kSurvivorsSiteVotes;
+  const bool can_record =
+      members.HasPlacements() || survivor.feature_level >= store::kFeatureLevelOfSites;
+  return can_record ? ReturningRoles::kAsBefore : ReturningRoles::kAllVote;
+}
+
+std::string DescribeRoles(const Survivor& survivor, bool is_takeover) {
+  const Membership& members = survivor.membership;
+  const NodeId self = survivor.identity.node;
+  const ReturningRoles roles = RolesAfterRecovery(survivor, is_takeover);
+  if (roles == ReturningRoles::kSurvivorsSiteVotes) {
+    return "The site " + members.InfoOf(self).site +
+           " is now active. Members of other sites come back as its standby.\n";
+  }
+  const auto stays_learner = [&](NodeId id) { return id != self && !members.IsMeantToVote(id); };
+  if (std::ranges::none_of(members.learners, stays_learner)) return "";
+  return roles == ReturningRoles::kAsBefore
+             ? "The other voters come back as voters, and learners as learners.\n"
+             : "Learners come back as voters, because the cluster's upgrade was not finished.\n";
 }
 
 std::string DescribeLoss(const Survivor& survivor, bool keeps_revisions) {
@@ -139,7 +155,8 @@ std::string DescribeLoss(const Survivor& survivor, bool keeps_revisions) {
 Status ForceNewCluster(store::Engine* engine, Recovered* recovered, const ForceOptions& options) {
   RAFTKV_ASSIGN_OR_RETURN(const Survivor survivor, ExamineSurvivor(engine, *recovered));
   const NodeId self = survivor.identity.node;
-  const Membership alone = AloneIn(survivor.membership, self, options.peer_urls);
+  const Membership alone = AloneIn(survivor.membership, self, options.peer_urls,
+                                   RolesAfterRecovery(survivor, options.is_takeover));
   const ClusterHistory history =
       RecoveredHistory(recovered->history, survivor.last,
                        options.now.time_since_epoch() / std::chrono::milliseconds(1),

@@ -13,6 +13,7 @@
 #include "common/membership.h"
 #include "common/status.h"
 #include "common/types.h"
+#include "datadir/member_roles.h"
 #include "datadir/recovery.h"
 #include "store/engine/engine.h"
 
@@ -27,6 +28,7 @@ struct Survivor {
   int64_t last_write_ms = 0;       // the time of its last command, since 1970; 0: not known
   bool lost_acknowledged = false;  // its own log lacks entries that it had acknowledged
   ClusterHistory history = {};
+  uint32_t feature_level = 1;  // that all members have
 
   bool IsOnlyVoter() const {
     return !membership.IsJoint() && membership.voters == std::set<NodeId>{identity.node};
@@ -42,6 +44,11 @@ inline bool IsAtLeastAsGood(const LogPosition& last, const LogPosition& other) {
   return last.term != other.term ? last.term > other.term : last.index >= other.index;
 }
 
+// A survivor at a standby site makes that site active, as does any survivor in a takeover.
+ReturningRoles RolesAfterRecovery(const Survivor& survivor, bool is_takeover);
+// Says that in a line of text. Returns "" if all members are voters anyway.
+std::string DescribeRoles(const Survivor& survivor, bool is_takeover);
+
 // Says, in lines of text, which writes a new cluster from this survivor has and which it may lack.
 std::string DescribeLoss(const Survivor& survivor, bool keeps_revisions);
 
@@ -53,6 +60,7 @@ struct ForceOptions {
   HistoryId new_history;  // random
   // The backup's revision, if it was ahead of this member. Then even the only voter may lack writes.
   int64_t backup_revision = 0;
+  bool is_takeover = false;  // as in RecoverRequest
 };
 
 // Changes the database in one synced batch, so a crash leaves the old member or the new one. Call it

@@ -25,6 +25,9 @@ inline constexpr char kForcedMarker[] = "forced";
 // second. Whoever may write here needs no login. The words are in recover_request.h.
 inline constexpr char kRecoverRequestFile[] = "recover-request";
 inline constexpr char kRecoverAnswerFile[] = "recover-answer";
+// `raftkvctl site take-over` asks a running node through this file, and gets its answer as above. It is
+// a file of its own, because an older version would take any other request for a recovery.
+inline constexpr char kTakeoverRequestFile[] = "take-over-request";
 // Says what to do if the backup is newer than the directory (rollback_choice.h).
 inline constexpr char kRollbackMarker[] = "rollback";
 // Says that a leader lacks entries that this member has committed.

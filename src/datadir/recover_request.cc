@@ -10,6 +10,8 @@ namespace {
 
 constexpr std::string_view kKeepRevisions = "keep-revisions\n";
 constexpr std::string_view kHere = "here\n";
+constexpr std::string_view kTakeover = "take-over\n";
+constexpr std::string_view kPlan = "plan\n";
 constexpr std::string_view kDone = "done\n";
 constexpr std::string_view kBehind = "behind\n";
 constexpr std::string_view kRefused = "refused\n";
@@ -22,6 +24,7 @@ Status WriteRecoverRequest(const std::string& data_dir, const RecoverRequest& re
   std::string words;
   if (request.keeps_revisions) words += kKeepRevisions;
   if (request.ignores_better_survivors) words += kHere;
+  if (request.is_takeover) words += kTakeover;
   return store::ReplaceFile(data_dir + "/" + kRecoverRequestFile, words, env);
 }
 
@@ -29,7 +32,20 @@ std::optional<RecoverRequest> ReadRecoverRequest(const std::string& data_dir, ro
   const std::optional<std::string> words = ReadMarker(data_dir, kRecoverRequestFile, env);
   if (!words) return std::nullopt;
   return RecoverRequest{words->find(kKeepRevisions) != std::string::npos,
-                        words->find(kHere) != std::string::npos};
+                        words->find(kHere) != std::string::npos,
+                        words->find(kTakeover) != std::string::npos};
+}
+
+Status WriteTakeoverRequest(const std::string& data_dir, TakeoverStep step, rocksdb::Env* env) {
+  RAFTKV_RETURN_IF_ERROR(RemoveMarker(data_dir, kRecoverAnswerFile, env));
+  return store::ReplaceFile(data_dir + "/" + kTakeoverRequestFile,
+                            std::string(step == TakeoverStep::kPlan ? kPlan : kTakeover), env);
+}
+
+std::optional<TakeoverStep> TakeTakeoverRequest(const std::string& data_dir, rocksdb::Env* env) {
+  const std::optional<std::string> word = ReadMarker(data_dir, kTakeoverRequestFile, env);
+  if (!word || !RemoveMarker(data_dir, kTakeoverRequestFile, env).ok()) return std::nullopt;
+  return *word == kTakeover ? TakeoverStep::kCarryOut : TakeoverStep::kPlan;
 }
 
 Status AnswerRecoverRequest(const std::string& data_dir, const StatusOr<std::string>& answer,

@@ -1,6 +1,8 @@
-// Reads and writes the files by which `raftkvctl recover` and a node talk to each other (markers.h).
+// Reads and writes the files by which `raftkvctl recover` and `raftkvctl site take-over` talk to a node
+// (markers.h).
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -12,7 +14,16 @@ namespace raftkv::datadir {
 struct RecoverRequest {
   bool keeps_revisions = false;
   bool ignores_better_survivors = false;
+  bool is_takeover = false;  // the survivor's site becomes the only active one
 };
+
+enum class TakeoverStep : uint8_t { kPlan, kCarryOut };
+
+Status WriteTakeoverRequest(const std::string& data_dir, TakeoverStep step,
+                            rocksdb::Env* env = nullptr);
+// Returns and removes the request, so that it is carried out at most once.
+std::optional<TakeoverStep> TakeTakeoverRequest(const std::string& data_dir,
+                                                rocksdb::Env* env = nullptr);
 
 Status WriteRecoverRequest(const std::string& data_dir, const RecoverRequest& request,
                            rocksdb::Env* env = nullptr);

@@ -28,6 +28,7 @@ raftkv_library(raftkv_replica
           lease/lease_owners.cc lease/overdue_leases.cc
           scan/scan_scheduler.cc
           health/health.cc health/health_judge.cc health/work_trend.cc replica/replica_health.cc replica/replica_holds.cc
+          health/leader_preference.cc replica/replica_sites.cc replica/site_rules.cc
   DEPENDS raftkv_datadir)
 
 # The work that a member does by itself, which the simulator also runs.
@@ -75,7 +76,7 @@ raftkv_library(raftkv_server
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     http/wire/resources.cc http/wire/turns.cc
     node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
-    node/backup_disk.cc node/restore_report.cc
+    node/backup_disk.cc node/restore_report.cc node/relayed_call.cc metrics/site_metrics.cc
     activity/activity_recorder.cc activity/call_trace.cc activity/client_table.cc activity/event_journal.cc
     activity/key_space.cc activity/lock_list.cc activity/slow_log.cc activity/traffic.cc
     grpc/deferred_sender.cc http/gateway/long_json.cc http/long_text.cc

@@ -111,7 +111,12 @@ void App::Assemble(wal::CommitNote commit_note) {
   parts.readers = &member_->readers();
   parts.lanes = &member_->lanes();
   parts.background = &member_->background();
-  parts.dialer = certificates_.client.dialer;
+  parts.members = {{identity().cluster_id, identity().history},
+                   identity().id,
+                   certificates_.peer.dialer,
+                   std::bind_front(&Transport::AddressOf, &member_->transport()),
+                   certificates_.client.dialer,
+                   std::ranges::any_of(options_.advertise_client_urls, &Url::is_https)};
   parts.logins = authentication_.logins.get();
   parts.audit = authentication_.audit.get();
   parts.last_rights_change = member_->recovered().summary.last_rights_change();

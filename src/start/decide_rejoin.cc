@@ -82,7 +82,7 @@ class Rejoin {
                                  DescribeHistory(directory_.standing.history)};
     }
     const Status problem = problem_.ok() ? ProblemOfNewcomer(best) : problem_;
-    if (flags_.heals && place != Place::kNone && MayAskToHeal(*best)) {
+    if (heals() && place != Place::kNone && MayAskToHeal(*best)) {
       return {Action::kHeal,
               directory_.has_data() ? problem.message()
                                     : "the cluster knows this node, but its data is gone",
@@ -93,6 +93,11 @@ class Rejoin {
 
  private:
   bool was_left_out() const { return directory_.removal == Removal::kLeftOut; }
+  // A takeover is one command, so the members that it leaves out need no --heal.
+  bool heals() const {
+    return flags_.heals || (was_left_out() &&
+                            !directory_.membership.InfoOf(directory_.standing.member).site.empty());
+  }
 
   Candidate Judge(size_t index, const Standing& standing) const {
     const Peer& peer = peers_[index];
@@ -195,7 +200,7 @@ class Rejoin {
     if (best == nullptr && !clusters_.empty() && !clusters_.front().is_own_history) {
       return DescribeConflict(directory_.standing, *clusters_.front().standing);
     }
-    if (!flags_.heals) return "";
+    if (!heals()) return "";
     if (peers_.empty()) return "no other member is known; name them in --initial-cluster";
     if (best == nullptr) return "no majority of the other members answers";
     return best->place == Place::kNone ? "no member has exactly these peer URLs"
@@ -213,7 +218,7 @@ class Rejoin {
       // An emptied member that was healed before calls the others by the id in its flags.
       const bool may_be_healed =
           directory_.contents == Contents::kEmpty && problem.reason() == Reason::kRemoved;
-      if (flags_.heals) return text;
+      if (heals()) return text;
       if (was_left_out()) return text + "; start it with --heal to join the recovered cluster";
       if (!may_be_healed) return text;
       return text + ". If it was healed before and has lost its data again, start it with --heal";
@@ -223,7 +228,7 @@ class Rejoin {
              ". No other member is known, so restore a backup, or run raftkv-dump salvage. If "
              "there are others, name them in --initial-cluster and start with --heal";
     }
-    if (!flags_.heals) {
+    if (!heals()) {
       text = "this member's data is damaged or gone: " + text +
              ". To get the data from the other members, start it with --heal, or run raftkvctl "
              "member heal " +
@@ -248,11 +253,11 @@ class Rejoin {
                   " is no member of the cluster. It joins by itself after raftkvctl member add or "
                   "member set"};
     }
-    if (best == nullptr && !clusters_.empty() && (flags_.heals || is_auto)) {
+    if (best == nullptr && !clusters_.empty() && (heals() || is_auto)) {
       return {Action::kWait, "waiting for an operator: " + why};
     }
-    const bool needs_majority = clusters_.empty() && !peers_.empty() &&
-                                (flags_.heals || problem.code() == Code::kUnavailable);
+    const bool needs_majority =
+        clusters_.empty() && !peers_.empty() && (heals() || problem.code() == Code::kUnavailable);
     if ((is_auto && !is_damage) || (needs_majority && facts_.waited_ms < kMajorityPatienceMs)) {
       return {Action::kWait, "waiting for a majority of the cluster: " + why};
     }

@@ -91,6 +91,11 @@ struct Standing {
   Rollback rollback = Rollback::kNone;
   bool has_acknowledged =
       false;  // an operator knows of the rollback or restore that began the history
+  // The rest is for takeovers (takeover.h). The times are since 1970, and 0 if they are not known.
+  NodeId nominee = {};
+  uint64_t run = 0;             // changes with each start of the process
+  int64_t applied_ms = 0;       // the time of the last command that it has applied
+  int64_t heard_leader_ms = 0;  // when it last knew a leader
 };
 
 // Holds what was learned at one peer URL.

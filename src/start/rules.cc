@@ -144,10 +144,15 @@ Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
     // A cluster with an unrelated history does not have this member's data, however well it works.
     if (peer.has_majority() &&
         (is_ours || FindRecoveryWithout(own, *peer.standing, /*was_told=*/true))) {
+      const char* advice =
+          "Start this member as usual, or with --heal if the cluster was recovered without it";
+      if (request.is_takeover) {
+        advice = is_ours ? "To move the votes without losing a write, use raftkvctl site switch"
+                         : "It has taken over already, and this member joins it by itself";
+      }
       return {Code::kFailedPrecondition,
               "the cluster works: the member at " + peer.url +
-                  " has a majority, so this would make a second cluster. Start this member as "
-                  "usual, or with --heal if the cluster was recovered without it"};
+                  " has a majority, so this would make a second cluster. " + advice};
     }
     if (is_ours && !datadir::IsAtLeastAsGood(best_standing.last, peer.standing->last)) {
       best = &peer;

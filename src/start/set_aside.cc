@@ -11,16 +11,11 @@ namespace raftkv::start {
 namespace {
 
 // What a member leaves behind beside its database.
-constexpr const char* kFilesOfMember[] = {wal::kFenceFile,
-                                          wal::kFirstStartFile,
-                                          "token-uses",
-                                          kMemberNoteFile,
-                                          datadir::kRemovedMarker,
-                                          datadir::kDamagedMarker,
-                                          datadir::kSoundMarker,
-                                          datadir::kRecoverRequestFile,
-                                          datadir::kBackedUpMarker,
-                                          datadir::kContradictedMarker};
+constexpr const char* kFilesOfMember[] = {
+    wal::kFenceFile,          wal::kFirstStartFile,         "token-uses",
+    kMemberNoteFile,          datadir::kRemovedMarker,      datadir::kDamagedMarker,
+    datadir::kSoundMarker,    datadir::kRecoverRequestFile, datadir::kTakeoverRequestFile,
+    datadir::kBackedUpMarker, datadir::kContradictedMarker};
 
 std::string UnfinishedAside(const std::string& data_dir) {
   return data_dir + "/" + datadir::kSetAsidePrefix + "unfinished";

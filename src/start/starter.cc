@@ -215,6 +215,7 @@ Status Starter::AskPeers() {
   }
   if (data_ && (directory.recover_request || flags.forces_new_cluster)) {
     AddClientUrls(directory.membership, data_->recovered.published, &questions);
+    questions.is_urgent = directory.recover_request && directory.recover_request->is_takeover;
   }
   RAFTKV_ASSIGN_OR_RETURN(std::vector<Peer> peers, world_->Ask(questions));
   for (Peer& peer : peers) {
@@ -345,7 +346,8 @@ Status Starter::Force() {
       request && request->keeps_revisions,
       std::chrono::system_clock::time_point(std::chrono::milliseconds(world_->WallMs())),
       HistoryId(world_->Random()),
-      backup_revision_};
+      backup_revision_,
+      request && request->is_takeover};
   if (Status forced = datadir::ForceNewCluster(data_->engine.get(), &data_->recovered, force);
       !forced.ok()) {
     if (request) RAFTKV_RETURN_IF_ERROR(DeclineRecovery(forced));
@@ -355,7 +357,11 @@ Status Starter::Force() {
       flags.name + " is now a cluster of one member.\n" + backup_report_.value_or("");
   if (!survivor->IsOnlyVoter() || backup_revision_ == 0)
     report += datadir::DescribeLoss(*survivor, force.keeps_revisions);
-  if (!survivor->IsOnlyVoter()) {
+  report += datadir::DescribeRoles(*survivor, force.is_takeover);
+  if (!survivor->membership.InfoOf(survivor->identity.node).site.empty()) {
+    report +=
+        "The other members join by themselves when they run: " + raftkv::Join(others, ", ") + "\n";
+  } else if (!survivor->IsOnlyVoter()) {
     report +=
         "To bring the other members back, start them with --heal: " + raftkv::Join(others, ", ") +
         "\n";

@@ -5,6 +5,7 @@
 #include "backup/rebuild.h"
 #include "common/log.h"
 #include "datadir/markers.h"
+#include "datadir/member_roles.h"
 #include "start/catch_up.h"
 #include "start/decide_restore.h"
 #include "start/set_aside.h"
@@ -28,15 +29,10 @@ store::RestoreOptions NewMemberOptions(const Facts& facts, const store::EngineOp
   options.engine.path = datadir::DatabasePath(RestoreFolder(flags));
   options.identity = {.cluster = flags.cluster, .node = flags.id, .node_name = flags.name};
   options.directories = DirectoriesOf(facts);
-  Membership members;
-  for (const ClusterMember& member : flags.members) {
-    members.voters.insert(member.id);
-    members.info[member.id].peer_urls = member.peer_urls;
-    options.members.push_back(member.id);
-  }
-  const LogPosition start = store::kRestoredPosition;
-  options.raft_meta =
-      wal::LogStore::BootstrapRecords(members, start, {start.term, NodeId(), start.index});
+  std::vector<datadir::RestoredMember> members;
+  for (const ClusterMember& member : flags.members)
+    members.push_back({member.id, member.name, member.peer_urls});
+  datadir::SetRestoredMembers(std::move(members), &options);
   return options;
 }
 

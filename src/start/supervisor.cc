@@ -34,6 +34,12 @@ bool LogIfFailed(const Status& status) {
   return status.ok();
 }
 
+bool HasSite(const Started& started) {
+  const wal::RecoveredLog& log = started.data.recovered.log;
+  const Membership& members = log.configs.empty() ? log.membership : log.configs.back().membership;
+  return !members.InfoOf(started.standing.member).site.empty();
+}
+
 }  // namespace
 
 Supervisor::Supervisor(const Started& started, RunningMember* member, Surroundings* world,
@@ -47,11 +53,13 @@ Supervisor::Supervisor(const Started& started, RunningMember* member, Surroundin
       started_ms_(world->SteadyMs()),
       fresh_id_(world->Random()),
       rollbacks_(started, member, world, env),
+      takeover_(flags_, member, world, env),
       note_(started.note),
       // A lost member should hear of a recovery before it elects a leader with other lost ones.
-      must_look_(flags_.heals),
+      must_look_(flags_.heals || HasSite(started)),
       own_(started.standing) {
   own_.name = flags_.name;
+  if (recovered_.fence) own_.run = recovered_.fence->run();
 }
 
 std::optional<std::string> Supervisor::Step() {
@@ -64,6 +72,16 @@ std::optional<std::string> Supervisor::Step() {
   if (auto reason = rollbacks_.Watch()) return reason;
   HealIfDue(view);
   if (auto reason = LookForRequest(view)) return reason;
+  may_take_over_ =
+      view.leader.none() && !view.membership.InfoOf(started_.standing.member).site.empty();
+  if (!view.leader.none()) {
+    const std::lock_guard lock(mutex_);
+    own_.heard_leader_ms = world_->WallMs();
+  }
+  if (takeover_.is_due()) {
+    if (!takeover_.Step(view, AskEverybody(view))) return std::nullopt;
+    return "raftkvctl site take-over asks this member to go on alone";
+  }
   if (auto reason = LookForOriginal(view)) return reason;
 
   // Only a member that lacks committed entries can lose any by a recovery.
@@ -100,6 +118,10 @@ Standing Supervisor::StandingAt(const MemberView& view) const {
   own.is_contradicted = view.is_contradicted;
   rollbacks_.AddTo(&own);
   own.revision = state.revision();
+  if (const store::Calendar calendar = state.calendar(); !calendar.empty()) {
+    const store::AppliedRecord applied = state.applied();
+    own.applied_ms = calendar.TimeOfEntry(applied.position.index, applied.time_ms);
+  }
   own.is_damaged =
       own.is_damaged || state.damaged_reads() > 0 || state.raised_alarms().self_corrupt;
   return own;
@@ -192,14 +214,19 @@ void Supervisor::OnRemoved(const std::string& reason) const {
 
 // --- Recovery -------------------------------------------------------------------------------------
 
+Questions Supervisor::AskEverybody(const MemberView& view) const {
+  Questions questions{UrlsOfOthers(view.membership, started_.standing.member, flags_),
+                      StandingAt(view)};
+  AddClientUrls(view.membership, recovered_.kv_store->Members(), &questions);
+  return questions;
+}
+
 // The next start repeats this check. Checking here avoids a restart if the request is refused.
 std::optional<std::string> Supervisor::LookForRequest(const MemberView& view) {
   const auto request = datadir::ReadRecoverRequest(flags_.data_dir, env_);
   if (!request) return std::nullopt;
   const Standing own = StandingAt(view);
-  Questions questions{UrlsOfOthers(view.membership, own.member, flags_), own};
-  AddClientUrls(view.membership, recovered_.kv_store->Members(), &questions);
-  const auto peers = world_->Ask(questions);
+  const auto peers = world_->Ask(AskEverybody(view));
   if (!peers.ok()) return std::nullopt;
   const Status allowed = CheckMayGoOnAlone(own, *peers, *request);
   if (allowed.ok()) return "raftkvctl recover asks this member to go on alone";
@@ -217,7 +244,8 @@ void Supervisor::CompareClocks(const MemberView& view) {
     return;
   }
   const Standing own = StandingAt(view);
-  const auto peers = world_->Ask({UrlsOfOthers(view.membership, own.member, flags_)});
+  const auto peers = world_->Ask({.urls = UrlsOfOthers(view.membership, own.member, flags_),
+                                  .gives_way = [this] { return takeover_.is_due(); }});
   if (!peers.ok()) return;
   compared_with_ = voters;
   next_comparison_ms_ = world_->SteadyMs() + kClockComparisonIntervalMs;
@@ -317,7 +345,9 @@ void Supervisor::OnRefusal(bool is_left_out) {
 
 Standing Supervisor::Answer(const std::optional<Standing>& asker) {
   Standing own = StandingAt(member_->View());
-  if (asker) See(own, *asker);
+  if (!asker) return own;
+  See(own, *asker);
+  own.nominee = takeover_.OnAsked(own, *asker);
   return own;
 }
 
@@ -360,6 +390,7 @@ Urls Supervisor::UrlsToAsk(const MemberView& view) const {
 
 std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& view) {
   Questions questions{UrlsToAsk(view), StandingAt(view)};
+  questions.gives_way = [this] { return takeover_.is_due(); };
   const size_t known = questions.urls.size();
   for (const Standing& node : ForeignNodes()) {
     AddUrls(node.peer_urls, flags_.peer_urls, &questions.urls);

@@ -16,20 +16,21 @@
 
 #include "start/rollback_guard.h"
 #include "start/starter.h"
+#include "start/takeover.h"
 
 namespace raftkv::start {
 
 class Supervisor {
  public:
-  // How long the caller waits between two steps.
-  static constexpr int64_t kPauseMs = 500;
-
   // The arguments must outlive this object. `env` is as in store::EngineOptions.
   Supervisor(const Started& started, RunningMember* member, Surroundings* world, rocksdb::Env* env);
 
   // Returns the reason if the process must start again. One thread calls this and OnCleanStop.
   std::optional<std::string> Step();
   void OnCleanStop();
+  // Returns how long that thread waits before the next step. A site without a leader may be told to take
+  // over at any moment, and clients wait for that.
+  int64_t pause_ms() const { return may_take_over_ ? 100 : 500; }
 
   // The rest is thread-safe, and only OnRemoved waits for the disk.
 
@@ -57,6 +58,7 @@ class Supervisor {
 
   Standing StandingAt(const MemberView& view) const;
   Urls UrlsToAsk(const MemberView& view) const;
+  Questions AskEverybody(const MemberView& view) const;
   void See(const Standing& own, const Standing& other);
   bool SaveNote();
   void CompareClocks(const MemberView& view);
@@ -80,8 +82,10 @@ class Supervisor {
   const int64_t started_ms_;
   const NodeId fresh_id_;
   RollbackGuard rollbacks_;
+  Takeover takeover_;
 
   MemberNote note_;
+  bool may_take_over_ = false;
   bool has_noted_damage_ = false;
   bool has_noted_soundness_ = false;
   bool has_noted_conflict_ = false;

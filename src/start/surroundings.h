@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -21,6 +22,10 @@ struct Questions {
   // For some of `urls`: the member there, and its client URL. If the peer URL is silent, that is
   // where to ask whether the member has a majority.
   std::map<std::string, std::pair<NodeId, std::string>> client_urls;
+  // Waits only half as long for each response, because clients can't write meanwhile.
+  bool is_urgent = false;
+  // Is called now and then while responses are missing. If it returns true, Ask may fail at once.
+  std::function<bool()> gives_way = nullptr;
 };
 
 struct HealCall {
@@ -34,7 +39,8 @@ class Surroundings {
  public:
   virtual ~Surroundings() = default;
 
-  // Returns one Peer for each URL, after a few seconds at most. Fails only if the node stops.
+  // Returns one Peer for each URL, after a few seconds at most. Fails only if the node stops, or
+  // after Questions::gives_way.
   virtual StatusOr<std::vector<Peer>> Ask(const Questions& questions) = 0;
   // Asks the leader that `cluster` has named to put a new member in this node's place. Returns
   // kUnavailable if a later try may succeed.

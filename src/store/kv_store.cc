@@ -92,7 +92,8 @@ StatusOr<KvStore::Contents> KvStore::ReadContents(Engine* engine, const FamilyHa
   RAFTKV_ASSIGN_OR_RETURN(contents.cluster, ReadClusterState(engine->db(), kv));
   RAFTKV_ASSIGN_OR_RETURN(const auto members, ReadMembers(engine->db(), kv));
   for (const auto& member : members) contents.cluster.members[NodeId(member.id())] = member;
-  RAFTKV_ASSIGN_OR_RETURN(contents.may_keep_values_apart, MayKeepValuesApart(engine->db(), kv));
+  RAFTKV_ASSIGN_OR_RETURN(contents.may_keep_values_apart,
+                          MayKeepValuesApart(engine->db(), kv, engine->holds_formats()));
   RAFTKV_ASSIGN_OR_RETURN(contents.auth, ReadAuthState(engine->db(), kv));
   if (contents.auth.revision() != contents.applied.auth_revision) {
     return Status(Code::kCorruption, "kv: the applied record says auth revision " +
@@ -339,7 +340,8 @@ bool KvStore::CompactStep(size_t versions_max) {
 void KvStore::UpdateLayout(ValueLayout before, bool members_changed) {
   if (current_.layout != before) applying_->may_have_large_inline_values = true;
   if (!members_changed || current_.layout != ValueLayout::kInline) return;
-  const StatusOr<bool> allowed = MayKeepValuesApart(engine_->db(), applying_->kv);
+  const StatusOr<bool> allowed =
+      MayKeepValuesApart(engine_->db(), applying_->kv, engine_->holds_formats());
   const bool may = NoteDamage(allowed.status()).ok() && *allowed;
   mover_->Rewind();
   if (!applying_->may_keep_values_apart.exchange(may) && may)

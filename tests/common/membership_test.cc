@@ -64,11 +64,24 @@ TEST(MembershipCodec, OtherWaysToWriteItAreRefused) {
   EXPECT_TRUE(refused(Bytes({1, 0, 0, 0})));
 }
 
+TEST(MembershipCodec, OnlyPlacementsNeedTheThirdVersion) {
+  Membership membership{.voters = {NodeId(1)}, .removed = {NodeId(2)}};
+  membership.info[NodeId(1)] = {{"u"}, false, "east", 7};
+  membership.info[NodeId(2)].returns_as_learner = true;
+  const std::string whole = EncodeMembership(membership);
+  EXPECT_EQ(whole, Bytes({3, 1, 1, 0, 0, 1, 2, 2, 1, 0, 1, 1, 'u', 7, 4, 'e', 'a', 's', 't', 2, 2, 0, 0, 0}));
+  EXPECT_EQ(*DecodeMembership(whole), membership);
+  for (size_t size = 0; size < whole.size(); ++size)
+    EXPECT_FALSE(DecodeMembership(whole.substr(0, size)).ok()) << size;
+  for (auto& [id, info] : membership.info) info.ClearPlacement();
+  EXPECT_EQ(EncodeMembership(membership).front(), 2);
+}
+
 TEST(MembershipCodec, ANewerVersionIsNamed) {
-  const auto read = DecodeMembership(Bytes({3, 0, 0, 0, 0, 0}));
+  const auto read = DecodeMembership(Bytes({4, 0, 0, 0, 0, 0}));
   ASSERT_FALSE(read.ok());
   EXPECT_EQ(read.status().code(), Code::kFailedPrecondition);
-  EXPECT_NE(read.status().message().find("format version 3"), std::string::npos);
+  EXPECT_NE(read.status().message().find("format version 4"), std::string::npos);
 }
 
 TEST(MembershipCodec, ReadsTheBodyOfTheFirstVersion) {

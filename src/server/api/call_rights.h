@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "activity.pb.h"
+#include "cluster.pb.h"
 #include "common/etcd_errors.h"
 #include "common/status.h"
 #include "election.pb.h"
@@ -202,6 +203,10 @@ template <>
 struct Right<raftkvpb::HealRequest> : RootOnly {};
 template <>
 struct Right<raftkvpb::BackUpRequest> : RootOnly {};
+template <>
+struct Right<raftkvpb::SiteChange> : RootOnly {};
+template <>
+struct Right<raftkvpb::FinalizeRequest> : RootOnly {};
 
 // --- How recent the rights must be ------------------------------------------------------------
 
@@ -214,7 +219,8 @@ template <typename Request>
 constexpr bool kNeedsLatestRights =
     kIsOneOf<Request, etcdserverpb::MemberAddRequest, etcdserverpb::MemberRemoveRequest,
              etcdserverpb::MemberUpdateRequest, etcdserverpb::MemberPromoteRequest,
-             etcdserverpb::MoveLeaderRequest, raftkvpb::HealRequest>;
+             etcdserverpb::MoveLeaderRequest, raftkvpb::HealRequest, raftkvpb::SiteChange,
+             raftkvpb::FinalizeRequest>;
 
 // Says whether a call only reports how members are doing. Operators need these calls most while a
 // member catches up, so the member checks them against whatever rights it knows.

@@ -4,14 +4,15 @@
 #include <chrono>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "common/errors/reason.h"
 #include "common/identity.h"
 #include "common/random_id.h"
 #include "common/utf8.h"
-#include "server/net/member_client.h"
 #include "server/replica/member_rules.h"
+#include "server/replica/site_rules.h"
 #include "start/rules.h"
 
 namespace raftkv::server {
@@ -28,11 +29,17 @@ Done<etcdserverpb::MemberAddResponse> NamingTheNewMember(
   };
 }
 
+std::set<NodeId> ToIds(const raftkvpb::MemberIds& members) {
+  std::set<NodeId> ids;
+  for (const uint64_t id : members.ids()) ids.insert(NodeId(id));
+  return ids;
+}
+
 }  // namespace
 
 ClusterApi::ClusterApi(const ServerOptions& options, MemberIdentity identity, RequestPath* path,
                        const Gate* gate, store::KvStore* store, RaftLoop* raft_loop,
-                       WorkerPool* admin, Dialer dialer, Membership base)
+                       WorkerPool* admin, MemberClient members, Membership base)
     : options_(options),
       identity_(std::move(identity)),
       path_(path),
@@ -40,7 +47,7 @@ ClusterApi::ClusterApi(const ServerOptions& options, MemberIdentity identity, Re
       store_(store),
       raft_loop_(raft_loop),
       admin_(admin),
-      dialer_(std::move(dialer)),
+      members_(std::move(members)),
       base_(std::move(base)) {}
 
 Membership ClusterApi::AppliedConfiguration() const {
@@ -64,6 +71,9 @@ std::vector<etcdserverpb::Member> ClusterApi::Describe(const Membership& members
     etcdserverpb::Member& member = out.emplace_back();
     member.set_id(id.value());
     member.set_islearner(membership.IsLearner(id));
+    member.set_site(AsProtoText(membership.InfoOf(id).site));
+    member.set_is_standby(membership.IsStandby(id) && member.islearner());
+    member.set_leader_priority(membership.InfoOf(id).leader_priority);
     const auto info = membership.info.find(id);
     if (info != membership.info.end()) {
       for (const std::string& url : info->second.peer_urls) member.add_peerurls(url);
@@ -113,12 +123,15 @@ void ClusterApi::MemberList(etcdserverpb::MemberListRequest request,
   });
 }
 
-std::string ClusterApi::LeaderClientUrl() const {
-  const NodeId leader = raft_loop_->status().leader;
+Status ClusterApi::AskLeader(const RequestContext& context, MemberCall call) const {
+  etcdserverpb::Member leader;
+  leader.set_id(raft_loop_->status().leader.value());
+  if (leader.id() == 0 || leader.id() == identity_.id.value()) return ErrNoLeader();
   for (const etcdserverpb::Member& member : store_->Members()) {
-    if (member.id() == leader.value()) return ClientUrlOf(member);
+    if (member.id() == leader.id()) leader = member;
   }
-  return "";
+  call.token_for = [&](std::string_view scope) { return gate_->TokenFor(context, scope); };
+  return members_.Ask(leader, call);
 }
 
 template <typename Request, typename Response>
@@ -145,9 +158,8 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
           }
           Status status = result.status();
           if (status.reason() == Reason::kNotLeader && !context.forwarded) {
-            status =
-                AskMember(dialer_, LeaderClientUrl(), method, gate_->TokenFor(context), request,
-                          &response, std::chrono::milliseconds(options_.RequestTimeoutMs()));
+            status = AskLeader(context, {method, request, &response,
+                                         std::chrono::milliseconds(options_.RequestTimeoutMs())});
           }
           done(std::move(status), std::move(response));
         });
@@ -186,6 +198,62 @@ void ClusterApi::Heal(raftkvpb::HealRequest request, const RequestContext& conte
       NamingTheNewMember(id, std::move(done)));
 }
 
+ConfigChange ClusterApi::ToChange(const raftkvpb::SiteChange& request, NodeId fresh) const {
+  if (request.has_set()) {
+    return [members = ToIds(request.set().members()), site = request.set().site()](
+               const ClusterView& view) { return SetSite(view, members, site); };
+  }
+  if (request.has_add()) {
+    const raftkvpb::SiteChange::Add& add = request.add();
+    const NewSiteMember added{
+        fresh,
+        {add.peer_urls().begin(), add.peer_urls().end()},
+        add.site(),
+        add.is_learner(),
+        static_cast<uint8_t>(std::min<uint32_t>(add.leader_priority(), UINT8_MAX))};
+    return [added, max = options_.max_learners](const ClusterView& view) {
+      return AddToSite(view, added, max);
+    };
+  }
+  if (request.has_prefer()) {
+    std::vector<std::set<NodeId>> ranks;
+    for (const raftkvpb::MemberIds& rank : request.prefer().ranks()) ranks.push_back(ToIds(rank));
+    return [ranks](const ClusterView& view) { return PreferLeaders(view, ranks); };
+  }
+  const auto& sites = request.switch_to().sites();
+  SiteSwitch wanted{{sites.begin(), sites.end()}, request.switch_to().force()};
+  for (const etcdserverpb::Member& member : store_->Members())
+    wanted.names[NodeId(member.id())] = member.name();
+  return [wanted](const ClusterView& view) { return SwitchSites(view, wanted); };
+}
+
+void ClusterApi::ChangeSites(raftkvpb::SiteChange request, const RequestContext& context,
+                             Done<etcdserverpb::MemberAddResponse> done) {
+  // The change is computed on the raft thread.
+  constexpr size_t kSiteChangeBytesMax = 16 << 10;
+  if (request.ByteSizeLong() > kSiteChangeBytesMax) return done(ErrRequestTooLarge(), {});
+  const NodeId fresh(RandomId());
+  const auto finish = [this, states_preference = request.has_prefer(), done = std::move(done)](
+                          Status status, etcdserverpb::MemberAddResponse&& response) {
+    if (status.ok() && states_preference) raft_loop_->FollowPreferenceAgain();
+    done(std::move(status), std::move(response));
+  };
+  Change("/raftkvpb.Sites/Change", request, context, ToChange(request, fresh),
+         NamingTheNewMember(fresh, finish));
+}
+
+void ClusterApi::FinalizeUpgrade(raftkvpb::FinalizeRequest /*request*/,
+                                 const RequestContext& /*context*/,
+                                 Done<raftkvpb::FinalizeResponse> done) {
+  // The gate has caught up with the cluster, so the members' records are current.
+  Status status = path_->CheckVoting();
+  if (status.ok()) status = finalize_();
+  raftkvpb::FinalizeResponse response;
+  path_->FillHeader(response.mutable_header());
+  response.set_feature_level(store::kFeatureLevel);
+  done(std::move(status), std::move(response));
+}
+
 void ClusterApi::BackUp(raftkvpb::BackUpRequest request, const RequestContext& context,
                         Done<raftkvpb::BackUpResponse> done) {
   admin_->Post([this, request, context, done = std::move(done)] {
@@ -193,11 +261,12 @@ void ClusterApi::BackUp(raftkvpb::BackUpRequest request, const RequestContext& c
     raftkvpb::BackUpResponse response;
     Status status;
     if (raft.role != raft::Role::kLeader) {
-      status =
-          context.forwarded || raft.leader.none()
-              ? ErrNoLeader()
-              : AskMember(dialer_, LeaderClientUrl(), "/raftkvpb.Recovery/BackUp",
-                          gate_->TokenFor(context), request, &response, std::chrono::seconds(1));
+      status = context.forwarded ? ErrNoLeader()
+                                 : AskLeader(context, {.method = "/raftkvpb.Recovery/BackUp",
+                                                       .request = request,
+                                                       .response = &response,
+                                                       .timeout = std::chrono::seconds(1),
+                                                       .is_repeatable = true});
     } else if (!ask_for_copy_) {
       response.set_error(
           "the leader keeps no continuous backup; start all members with --backup-to, or use "

@@ -4,6 +4,7 @@
 #include <mutex>
 #include <vector>
 
+#include "cluster.pb.h"
 #include "common/membership.h"
 #include "recovery.pb.h"
 #include "rpc.pb.h"
@@ -12,7 +13,7 @@
 #include "server/api/request_path.h"
 #include "server/config/member_identity.h"
 #include "server/config/options.h"
-#include "server/net/dialer.h"
+#include "server/net/member_client.h"
 #include "start/facts.h"
 #include "store/kv_store.h"
 
@@ -22,11 +23,10 @@ namespace raftkv::server {
 class ClusterApi {
  public:
   // Keeps the pointers, which must outlive this object. `base` is the configuration before the
-  // first configuration entry that was applied. Calls to the leader block, so they run on `admin`;
-  // `dialer` connects to the leader.
+  // first configuration entry that was applied. Calls to the leader block, so they run on `admin`.
   ClusterApi(const ServerOptions& options, MemberIdentity identity, RequestPath* path,
              const Gate* gate, store::KvStore* store, RaftLoop* raft_loop, WorkerPool* admin,
-             Dialer dialer, Membership base);
+             MemberClient members, Membership base);
 
   // Lists the members. The read is linearizable unless the request says otherwise.
   void MemberList(etcdserverpb::MemberListRequest request, const RequestContext& context,
@@ -43,6 +43,8 @@ class ClusterApi {
                      Done<etcdserverpb::MemberPromoteResponse> done);
   void Heal(raftkvpb::HealRequest request, const RequestContext& context,
             Done<etcdserverpb::MemberAddResponse> done);
+  void ChangeSites(raftkvpb::SiteChange request, const RequestContext& context,
+                   Done<etcdserverpb::MemberAddResponse> done);
   // Lets Heal know of the nodes that were seen with another history. Call it before serving.
   using ForeignNodes = std::function<std::vector<start::Standing>()>;
   void SetForeignNodes(ForeignNodes nodes) { foreign_nodes_ = std::move(nodes); }
@@ -62,12 +64,19 @@ class ClusterApi {
     ask_for_copy_ = std::move(ask);
   }
 
+  void FinalizeUpgrade(raftkvpb::FinalizeRequest request, const RequestContext& context,
+                       Done<raftkvpb::FinalizeResponse> done);
+  // Call it before clients are served. See MemberRecord::Finalize.
+  void SetFinalize(std::function<Status()> finalize) { finalize_ = std::move(finalize); }
+
  private:
   // Carries out `change` here if this node leads. Otherwise calls `method` on the leader.
   template <typename Request, typename Response>
   void Change(const char* method, const Request& request, const RequestContext& context,
               ConfigChange change, Done<Response> done);
-  std::string LeaderClientUrl() const;
+  // Blocks.
+  Status AskLeader(const RequestContext& context, MemberCall call) const;
+  ConfigChange ToChange(const raftkvpb::SiteChange& request, NodeId fresh) const;
   etcdserverpb::MemberListResponse Members() const;
 
   const ServerOptions options_;
@@ -77,11 +86,12 @@ class ClusterApi {
   store::KvStore* const store_;
   RaftLoop* const raft_loop_;
   WorkerPool* const admin_;
-  const Dialer dialer_;
+  const MemberClient members_;
   ForeignNodes foreign_nodes_ = [] { return std::vector<start::Standing>(); };
   mutable std::mutex base_mutex_;  // guards base_
   Membership base_;
   std::function<StatusOr<int64_t>(const raftkvpb::BackUpRequest&)> ask_for_copy_;
+  std::function<Status()> finalize_ = ErrStopped;
 };
 
 }  // namespace raftkv::server

@@ -249,9 +249,9 @@ void Gate::Recognize(RequestContext* context) const {
   if (caller.ok()) context->caller = *caller;
 }
 
-std::string Gate::TokenFor(const RequestContext& context) const {
+std::string Gate::TokenFor(const RequestContext& context, std::string_view scope) const {
   if (!context.caller || parts_.store->auth_stamp() == 0) return "";
-  return parts_.logins->TokenFor(*parts_.store->auth(), *context.caller);
+  return parts_.logins->TokenFor(*parts_.store->auth(), *context.caller, scope);
 }
 
 void Gate::CatchUp(Holder holder, std::function<void(const Status&)> then) const {

@@ -83,8 +83,8 @@ class Gate {
   void Recognize(RequestContext* context) const;
 
   // Returns a token with which this member can call another one for the same user. Empty if nobody
-  // is logged in.
-  std::string TokenFor(const RequestContext& context) const;
+  // is logged in. `scope` is as in Tokens::Make.
+  std::string TokenFor(const RequestContext& context, std::string_view scope = {}) const;
 
   // Adds a call to the audit log if the log's level includes it. `keys` says what the call was
   // about.

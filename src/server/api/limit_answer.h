@@ -43,6 +43,9 @@ inline Status LimitAnswer(const NonRootUser* caller, const store::KvStore& /*sto
     member.clear_name();
     member.clear_peerurls();
     member.clear_islearner();
+    member.clear_site();
+    member.clear_is_standby();
+    member.clear_leader_priority();
   }
   return Status::Ok();
 }

@@ -148,6 +148,7 @@ struct Method {
   Admission admission = {};
   // Health checks or `raftkvctl doctor` need the method, so it is admitted when memory is short.
   bool is_probe = false;
+  bool is_relayed = false;  // other members may call it for a user, at the peer port
   GatewayPaths gateway_paths = {};
   RateLimiter* limiter = nullptr;  // null: no limit on a client's rate applies to the method
 };

@@ -56,6 +56,17 @@ raftkvpb::MemberHealth HealthReport(Health health, const std::vector<NodeId>& un
   return report;
 }
 
+void AddStandbys(const std::vector<StandbyStatus>& standbys, raftkvpb::ReportResponse* report) {
+  for (const StandbyStatus& standby : standbys) {
+    raftkvpb::StandbyLag* const lag = report->add_standbys();
+    lag->set_id(standby.id.value());
+    lag->set_entries(standby.entries_behind);
+    lag->set_lag_ms(standby.lag.count());
+    lag->set_is_heard(standby.is_heard);
+    lag->set_is_ready(standby.is_ready);
+  }
+}
+
 void AskForReport(const MemberSurvey& survey, size_t index, raftkvpb::MemberOverview* overview) {
   raftkvpb::ReportResponse report;
   const int64_t asked_ms = UnixMs();
@@ -84,8 +95,9 @@ raftkvpb::ReportResponse MonitorApi::OwnReport() const {
   raftkvpb::ReportResponse report = OwnFigures();
   *report.mutable_status() = parts_.maintenance->NodeStatus();
   report.set_version(Version());
-  *report.mutable_health() =
-      HealthReport(parts_.maintenance->health(), parts_.raft_loop->status().unheard_members);
+  const RaftStatus raft = parts_.raft_loop->status();
+  *report.mutable_health() = HealthReport(parts_.maintenance->health(), raft.unheard_members);
+  if (raft.standbys != nullptr) AddStandbys(*raft.standbys, &report);
   if (parts_.complete_report) parts_.complete_report(&report);
   return report;
 }
@@ -97,7 +109,9 @@ void MonitorApi::Report(raftkvpb::ReportRequest /*request*/, const RequestContex
 }
 
 MemberSurvey MonitorApi::SurveyFor(const RequestContext& context) const {
-  MemberSurvey survey{parts_.dialer, parts_.gate->TokenFor(context), parts_.self.value()};
+  const auto token_for = [gate = parts_.gate, user = ContextOnBehalfOf(context)](
+                             std::string_view scope) { return gate->TokenFor(user, scope); };
+  MemberSurvey survey{parts_.members, token_for, parts_.self.value()};
   if (const auto membership = parts_.raft_loop->status().membership)
     survey.members = parts_.cluster->Describe(*membership);
   std::ranges::stable_sort(survey.members, {}, &etcdserverpb::Member::name);

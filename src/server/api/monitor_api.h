@@ -15,7 +15,6 @@
 #include "server/api/maintenance_api.h"
 #include "server/api/monitor/member_survey.h"
 #include "server/api/request_path.h"
-#include "server/net/dialer.h"
 
 namespace raftkv::server {
 
@@ -33,8 +32,8 @@ class MonitorApi {
     const MaintenanceApi* maintenance = nullptr;
     const store::KvStore* store = nullptr;
     RaftLoop* raft_loop = nullptr;
-    WorkerPool* admin = nullptr;     // waits for the other members
-    Dialer dialer;                   // connects to their client URLs
+    WorkerPool* admin = nullptr;  // waits for the other members
+    MemberClient members;
     CollectMetrics metrics;          // empty: reports have no metrics
     CompleteReport complete_report;  // may be empty
     NodeId self;

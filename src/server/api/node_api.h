@@ -26,7 +26,7 @@
 #include "server/api/watch_api.h"
 #include "server/config/member_identity.h"
 #include "server/config/options.h"
-#include "server/net/dialer.h"
+#include "server/net/member_client.h"
 
 namespace raftkv::server {
 
@@ -43,7 +43,7 @@ class NodeApi {
     WorkerPool* readers = nullptr;               // for small work that may wait for the disk
     ReadLanes* lanes = nullptr;                  // for reads that may be large
     WorkerPool* background = nullptr;            // one thread, for what takes long and can wait
-    Dialer dialer = {};                          // connects to the client URLs of other members
+    MemberClient members = {};
     Logins* logins = nullptr;
     AuditLog* audit = nullptr;  // null: there is none
     CollectMetrics metrics = nullptr;
@@ -105,6 +105,7 @@ class NodeApi {
     kFrequent = 2,    // see Method::is_frequent
     kProbe = 4,       // see Method::is_probe
     kWhileStuck = 8,  // a stuck member serves every request of this method
+    kRelayed = 16,    // see Method::is_relayed
   };
 
   Methods MakeMethods();

@@ -56,7 +56,7 @@ Status RequestPath::CheckApplicable(store::CommandType type, std::string_view co
 }
 
 Status RequestPath::CheckVoting() const {
-  return raft_loop_->votes() ? Status::Ok() : ErrLearnerUnsupported();
+  return raft_loop_->serves_clients() ? Status::Ok() : ErrLearnerUnsupported();
 }
 
 Status RequestPath::CheckLeader(const RequestContext& context) const {

@@ -83,7 +83,7 @@ class RequestPath {
     raft_loop_->AwaitStart(context.requires_leader, std::move(done), context.holder());
   }
 
-  // Returns the error for requests that only voting members serve, or OK.
+  // Returns the error for requests that only voters and standbys serve, or OK.
   Status CheckVoting() const;
   // Returns the error for a request that wants a leader while this node knows none, or OK.
   // During the first election it returns OK, because calls wait for that.

@@ -52,8 +52,11 @@ StatusOr<store::Caller> Logins::Identify(const store::AuthState& state,
     return ErrUserEmpty();
   }
   // Members call each other with simple tokens, even if clients use JSON web tokens.
-  if (jwt_ == nullptr || token.find('.') == std::string::npos) {
-    RAFTKV_ASSIGN_OR_RETURN(store::Caller caller, tokens_.Check(state, token, Clock::now()));
+  const std::string& scope = credentials.scope;
+  if (jwt_ == nullptr || token.find('.') == std::string::npos || !scope.empty()) {
+    RAFTKV_ASSIGN_OR_RETURN(store::Caller caller,
+                            scope.empty() ? tokens_.Check(state, token, Clock::now())
+                                          : tokens_.CheckScoped(state, token, scope, Clock::now()));
     // Tokens without a credential come from members, for users with a certificate.
     if (caller.credential == 0 && !options_.certificates_name_users) return ErrInvalidAuthToken();
     return caller;
@@ -71,8 +74,9 @@ StatusOr<std::string> Logins::MakeToken(const store::AuthState& state,
   return jwt_->Make({caller.user, state.revision()}, Clock::now());
 }
 
-std::string Logins::TokenFor(const store::AuthState& state, const store::Caller& caller) const {
-  return tokens_.Make(state, caller, Clock::now());
+std::string Logins::TokenFor(const store::AuthState& state, const store::Caller& caller,
+                             std::string_view scope) const {
+  return tokens_.Make(state, caller, Clock::now(), scope);
 }
 
 // --- Passwords --------------------------------------------------------------------------------

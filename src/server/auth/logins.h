@@ -46,8 +46,10 @@ class Logins {
   void LogIn(std::shared_ptr<const store::AuthState> state, const std::string& name,
              const std::string& password, Done<std::string> done);
 
-  // Returns a token with which this member can call another one for the same user.
-  std::string TokenFor(const store::AuthState& state, const store::Caller& caller) const;
+  // Returns a token with which this member can call another one for the same user. `scope` is as in
+  // Tokens::Make.
+  std::string TokenFor(const store::AuthState& state, const store::Caller& caller,
+                       std::string_view scope = {}) const;
 
   // Hashes a new password on another thread. The hash of an empty password is empty, and nobody can
   // log in with it.

@@ -24,11 +24,17 @@ constexpr auto kSweepEvery = std::chrono::seconds(10);
 // A token holds its user's name, which is kept once more beside it.
 size_t RememberedTokenBytes(const std::string& token) { return 128 + 2 * token.size(); }
 
+// No token's content begins with this word, so no signature gives such a key away.
+std::string KeyForScope(const store::AuthState& state, std::string_view scope) {
+  if (scope.empty() || state.token_key().empty()) return state.token_key();
+  return HmacSha256(state.token_key(), std::string("scope ").append(scope));
+}
+
 }  // namespace
 
 // The content: u8 version, u64 seconds since 1970, a nonce, varint credential, the user's name.
 std::string Tokens::Make(const store::AuthState& state, const store::Caller& caller,
-                         Clock::time_point now) const {
+                         Clock::time_point now, std::string_view scope) const {
   std::string content(1, static_cast<char>(kVersion));
   const auto since_1970 = std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch());
   AppendBigEndian64(&content, static_cast<uint64_t>(since_1970.count()));
@@ -37,7 +43,7 @@ std::string Tokens::Make(const store::AuthState& state, const store::Caller& cal
   content.append(nonce, sizeof(nonce));
   AppendVarint(&content, caller.credential);
   content += caller.user;
-  return ToBase64Url(content + HmacSha256(state.token_key(), content));
+  return ToBase64Url(content + HmacSha256(KeyForScope(state, scope), content));
 }
 
 StatusOr<Tokens::Known> Tokens::Open(const std::string& key, const std::string& token) {
@@ -83,6 +89,13 @@ StatusOr<store::Caller> Tokens::Check(const store::AuthState& state, const std::
   }
   it->second.last_used = now;
   return it->second.caller;
+}
+
+StatusOr<store::Caller> Tokens::CheckScoped(const store::AuthState& state, const std::string& token,
+                                            std::string_view scope, Clock::time_point now) const {
+  RAFTKV_ASSIGN_OR_RETURN(const Known known, Open(KeyForScope(state, scope), token));
+  if (now - known.last_used > ttl_) return ErrInvalidAuthToken();
+  return known.caller;
 }
 
 bool Tokens::HasExpired(const Known& known, Clock::time_point now) const {

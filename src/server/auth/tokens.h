@@ -31,14 +31,18 @@ class Tokens {
   // the last use that this object knows of.
   explicit Tokens(std::chrono::milliseconds ttl) : ttl_(ttl) {}
 
-  // Returns a new token for a user who has logged in.
+  // Returns a new token for a user who has logged in. One with a `scope` passes only CheckScoped.
   std::string Make(const store::AuthState& state, const store::Caller& caller,
-                   Clock::time_point now) const;
+                   Clock::time_point now, std::string_view scope = {}) const;
 
   // Returns the user whom the token names, or ErrInvalidAuthToken if the token is forged or has
   // expired.
   StatusOr<store::Caller> Check(const store::AuthState& state, const std::string& token,
                                 Clock::time_point now);
+
+  // Works like Check, for a token that was made for this scope. Its use does not prolong it.
+  StatusOr<store::Caller> CheckScoped(const store::AuthState& state, const std::string& token,
+                                      std::string_view scope, Clock::time_point now) const;
 
   // Returns the last use of each token that has not expired, for AddUses on another member or after
   // a restart. Tokens are named by a random part of them, with which nobody can log in.

@@ -148,6 +148,9 @@ void DefineClusterFlags(CLI::App* app, ServerOptions* o, ClusterFlags* raw) {
   app->add_option("--initial-cluster-token", o->initial_cluster_token,
                   "Tells clusters apart: nodes with different tokens refuse each other")
       ->capture_default_str();
+  app->add_flag("--hold-upgrades", o->holds_upgrades,
+                "After an upgrade, write only what the former version can read, until raftkvctl "
+                "upgrade finalize; may stay on");
   app->add_option("--discovery-srv", o->discovery_srv,
                   "Find the members of a new cluster in this domain's DNS SRV records, in place of "
                   "--initial-cluster");

@@ -12,7 +12,7 @@ std::vector<cli::Topic> FlagTopics() {
         "--initial-advertise-peer-urls", "--listen-*", "--advertise-*"}},
       {"Cluster",
        {"--initial-*", "--discovery-*", "--heartbeat-interval", "--election-timeout",
-        "--max-learners"}},
+        "--max-learners", "--hold-upgrades"}},
       {"HTTP", {"--enable-grpc-gateway", "--host-whitelist", "--cors"}},
       {"Requests, watches and sessions", {"--max-*", "--session-ttl", "--watch-*"}},
       {"TLS for clients",

@@ -147,6 +147,7 @@ struct ServerOptions {
   std::string restore_history;
   PastPoint restore_to;
   bool heals = false;
+  bool holds_upgrades = false;
   bool forces_new_cluster = false;
   AuthOptions auth;
   uint64_t defrag_rate_bytes = 32ull << 20;  // per second; 0: no limit

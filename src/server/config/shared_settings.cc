@@ -31,6 +31,7 @@ std::map<std::string, std::string> SharedSettings(const ServerOptions& options,
       {"--auto-compaction-retention", compaction.revisions != 0
                                           ? std::to_string(compaction.revisions) + " revisions"
                                           : ExactSpan(compaction.period_ms)}};
+  settings["--hold-upgrades"] = options.holds_upgrades ? "on" : "off";
   if (options.max_sessions) settings["--max-sessions"] = std::to_string(*options.max_sessions);
   if (options.session_ttl_ms) settings["--session-ttl"] = ExactSpan(*options.session_ttl_ms);
   const BackupOptions& backup = options.backup;

@@ -223,7 +223,8 @@ std::vector<std::pair<NodeId, HealthNote>> HealthJudge::DueNotes(const HealthFac
       .valid_for = limits_.unit,
       .commit = facts.commit,
       .hears_leader = hears_leader_,
-      .has_handed_over = handed_over_at_ && now_ - *handed_over_at_ < limits_.rest_after_hand_over};
+      .has_handed_over = handed_over_at_ && now_ - *handed_over_at_ < limits_.rest_after_hand_over,
+      .is_behind = is_catching_up_ || facts.apply_lag >= limits_.catch_up_round};
   const auto news = [](const HealthNote& of) {
     return std::tuple(of.state, of.delay, of.hears_you, of.hears_leader);
   };
@@ -238,6 +239,19 @@ std::vector<std::pair<NodeId, HealthNote>> HealthJudge::DueNotes(const HealthFac
     notes.emplace_back(id, note);
   }
   return notes;
+}
+
+bool HealthJudge::IsFit(NodeId id) const {
+  const auto found = peers_.find(id);
+  if (found == peers_.end() || !Hears(found->second)) return false;
+  const std::optional<HealthNote>& note = found->second.note;
+  return note && note->state <= HealthState::kDegraded && note->hears_you && !note->is_behind &&
+         !note->has_handed_over;
+}
+
+HealthNote HealthJudge::LastNoteTo(NodeId id) const {
+  const auto found = peers_.find(id);
+  return found == peers_.end() ? HealthNote() : found->second.told;
 }
 
 std::vector<NodeId> HealthJudge::UnheardMembers() const {

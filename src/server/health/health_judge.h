@@ -31,6 +31,8 @@ struct HealthNote {
   bool hears_you = true;
   bool hears_leader = true;      // or leads, and hears a majority
   bool has_handed_over = false;  // lately
+  bool is_behind = false;        // it is catching up, or slow to apply entries
+  bool asks_to_lead = false;     // it hands over to the receiver, and not because of a preference
 };
 
 // Holds what the member knows of itself at one tick.
@@ -43,6 +45,7 @@ struct HealthFacts {
   bool installs_snapshot = false;
   WorkDelays work;
   bool is_contradicted = false;  // as in raft::Core
+  Millis apply_lag{0};
 };
 
 // Not thread-safe.
@@ -57,6 +60,11 @@ class HealthJudge {
   std::vector<std::pair<NodeId, HealthNote>> Tick(const HealthFacts& facts);
   // Returns the follower to which this leader must hand over now, or none.
   NodeId TakeSuccessor(std::span<const raft::PeerStatus> followers);
+
+  // Returns whether another member has said that it is well and up to date, and hears this one.
+  bool IsFit(NodeId id) const;
+  // Returns the note that was last sent to a member.
+  HealthNote LastNoteTo(NodeId id) const;
 
   Health health() const { return health_; }
   // Returns whether the member may still be behind after a start, a snapshot or a broken link.

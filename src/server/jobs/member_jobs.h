@@ -54,6 +54,7 @@ class MemberJobs {
   void OnNotes(NodeId from, const peer::v1::Notes& notes);
 
   ContinuousBackup* continuous_backup() const { return backup_.get(); }  // may be null
+  MemberRecord& record() { return record_; }
   Merges& merges() { return merges_; }
   const SpaceWatch& space() const { return space_; }
   const Upkeep& upkeep() const { return upkeep_; }

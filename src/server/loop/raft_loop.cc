@@ -62,6 +62,7 @@ RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> c
       hooks_(std::move(hooks)),
       mailbox_(std::numeric_limits<size_t>::max()),
       votes_(core->membership().IsVoter(core->id())),
+      serves_clients_(votes_ || core->membership().IsStandby(core->id())),
       replica_({.tick = options.tick,
                 .election_ticks = options.election_ticks,
                 .awaits_backup = options.awaits_backup},
@@ -359,6 +360,8 @@ void RaftLoop::Handle(Mail&& mail) {
     replica_.ChangeMembers(std::move(members->change), std::move(members->done), members->deadline);
   } else if (auto* cut = std::get_if<Cut>(&mail)) {
     replica_.CutLog(cut->index);
+  } else if (std::holds_alternative<PreferenceStated>(mail)) {
+    replica_.FollowPreferenceAgain();
   } else if (auto* hold = std::get_if<HoldRequest>(&mail)) {
     replica_.SetHold(hold->hold, hold->needed);
   } else if (auto* ready = std::get_if<SnapshotReady>(&mail)) {
@@ -500,6 +503,7 @@ void RaftLoop::OnRoleChange(const raft::RoleChange& change) {
 
 void RaftLoop::OnMembershipChange(const Membership& membership) {
   votes_ = membership.IsVoter(replica_.core().id());
+  serves_clients_ = votes_ || membership.IsStandby(replica_.core().id());
   if (hooks_.membership_changed) hooks_.membership_changed(membership);
 }
 

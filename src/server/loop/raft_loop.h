@@ -123,6 +123,7 @@ class RaftLoop final : private ReplicaIo {
   // ErrNotLeader if this node does not lead, or with an error if it took longer than an election
   // should.
   void TransferLeadership(NodeId target, std::function<void(Status)> done);
+  void FollowPreferenceAgain() { Post(PreferenceStated{}); }  // as in Replica
 
   // Changes the membership. `change` runs on the raft thread and computes the new configuration
   // from the current one. `done` is called there too: with the new configuration once it is
@@ -170,6 +171,8 @@ class RaftLoop final : private ReplicaIo {
   uint64_t bytes_applied() const { return bytes_applied_.load(std::memory_order_relaxed); }
   // Returns whether this node is a voter in the configuration in force.
   bool votes() const { return votes_.load(std::memory_order_relaxed); }
+  // Returns whether it is a voter or a standby there. Other learners refuse most calls.
+  bool serves_clients() const { return serves_clients_.load(std::memory_order_relaxed); }
 
   // Stops running, and fails all waiting requests with ErrStopped, or with kOutcomeUnknown for
   // writes that may be in a log. The event loop continues. Idempotent.
@@ -206,6 +209,7 @@ class RaftLoop final : private ReplicaIo {
     raft::Hold hold;
     Index needed;
   };
+  struct PreferenceStated {};
   struct Cut {
     Index index;
   };
@@ -221,7 +225,7 @@ class RaftLoop final : private ReplicaIo {
   };
   using Mail = std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied,
                             LeadershipTransfer, MembersRequest, Cut, HoldRequest, SnapshotReady,
-                            SnapshotSent, ReplayWaiter, StreamEnded, PeerGone>;
+                            SnapshotSent, ReplayWaiter, StreamEnded, PeerGone, PreferenceStated>;
 
   // Queues `mail` for the raft thread. Returns false and leaves `mail` untouched if the loop has
   // stopped. Thread-safe.
@@ -293,6 +297,7 @@ class RaftLoop final : private ReplicaIo {
   std::atomic<uint64_t> bytes_applied_{0};
   std::atomic<uint64_t> backlog_{0};  // entries that are not applied yet
   std::atomic<bool> votes_;           // atomic: requests may come before the start
+  std::atomic<bool> serves_clients_;
   std::atomic<size_t> peer_batches_{0};
   std::atomic<uint64_t> peer_batches_dropped_{0};
   std::atomic<uint64_t> refused_{0};  // writes that never reached the replica

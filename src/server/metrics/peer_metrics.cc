@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cmath>
+#include <utility>
 #include <vector>
 
 namespace raftkv::server {
@@ -55,7 +56,17 @@ void AddMetrics(Metrics* metrics, const Transport* transport) {
 void BytesFromPeers::Add(NodeId from, size_t bytes) {
   constexpr size_t kSeriesMax = 256;  // callers name their own ids
   const std::lock_guard lock(mutex_);
-  if (bytes_.size() < kSeriesMax || bytes_.contains(from)) bytes_[from] += bytes;
+  if (const auto known = bytes_.find(from); known != bytes_.end()) {
+    known->second += bytes;
+  } else if (bytes_.size() < kSeriesMax && !removed_.contains(from)) {
+    bytes_[from] = bytes;
+  }
+}
+
+void BytesFromPeers::Forget(std::set<NodeId> removed) {
+  const std::lock_guard lock(mutex_);
+  removed_ = std::move(removed);
+  std::erase_if(bytes_, [this](const auto& series) { return removed_.contains(series.first); });
 }
 
 std::vector<prometheus::MetricFamily> BytesFromPeers::Collect() {

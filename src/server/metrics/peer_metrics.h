@@ -3,6 +3,7 @@
 
 #include <map>
 #include <mutex>
+#include <set>
 #include <vector>
 
 #include "server/metrics/metrics.h"
@@ -16,11 +17,14 @@ void AddMetrics(Metrics* metrics, const Transport* transport);
 class BytesFromPeers {
  public:
   void Add(NodeId from, size_t bytes);
+  // Drops the series of all members that were removed, for good.
+  void Forget(std::set<NodeId> removed);
   std::vector<prometheus::MetricFamily> Collect();
 
  private:
   std::mutex mutex_;
   std::map<NodeId, uint64_t> bytes_;
+  std::set<NodeId> removed_;
 };
 
 }  // namespace raftkv::server

@@ -1,27 +1,55 @@
-// Calls another member, for requests that only that member can answer.
+// Calls another member in the name of a user, for requests that only that member can answer.
 #pragma once
 
 #include <chrono>
+#include <functional>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include <google/protobuf/message.h>
 
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "server/net/dialer.h"
+#include "server/net/peer_cluster.h"
 
 namespace raftkv::server {
 
-// Returns the client URL at which to call a member, or "" if it has none. Prefers a URL with TLS,
-// because calls carry tokens.
-std::string ClientUrlOf(const etcdserverpb::Member& member);
+// Returns what the token of a relayed call is signed for. The link may lack TLS, so whoever reads the token
+// must be unable to use it for anything else.
+std::string ScopeOfRelay(NodeId to, std::string_view method, std::string_view request);
 
-// Connects with `dialer` to the member that serves clients at `client_url`, and calls `method`
-// ("/package.Service/Method") as the user whom `token` names, if `token` is not empty. Blocks until
-// the member has answered or `timeout` has passed. That member does not forward the request.
-// Without an answer the status is kOutcomeUnknown, because the request may have arrived.
-Status AskMember(const Dialer& dialer, const std::string& client_url, const char* method,
-                 const std::string& token, const google::protobuf::Message& request,
-                 google::protobuf::Message* response, std::chrono::milliseconds timeout);
+struct MemberCall {
+  const char* method;  // "/package.Service/Method"
+  const google::protobuf::Message& request;
+  google::protobuf::Message* response;
+  std::chrono::milliseconds timeout;
+  // Returns the user's token for a scope, as Gate::TokenFor does.
+  std::function<std::string(std::string_view scope)> token_for = [](std::string_view) {
+    return "";
+  };
+  bool is_repeatable = false;
+};
+
+// Makes a call at a client URL, with a new connection. Returns as MemberClient::Ask does.
+Status AskAtClientUrl(const Dialer& dialer, const std::string& client_url, const MemberCall& call);
+
+// Cheap to copy. Thread-safe.
+struct MemberClient {
+  PeerCluster cluster = ClusterId();
+  NodeId self = {};
+  Dialer peers = {};
+  std::function<std::optional<Url>(NodeId)> peer_url_of = [](NodeId) { return std::nullopt; };
+  // These two are only for members of 0.4.0 and older, which take such calls at their client URLs.
+  Dialer clients = {};
+  bool has_client_tls = false;  // if so, no login is sent to an http:// client URL
+
+  // Blocks until `member` has responded or the time is up. That member does not forward the request.
+  // Without a response the status is kOutcomeUnknown, because the request may have arrived. Sets `asked`,
+  // unless it is null, to the last URL that was called.
+  Status Ask(const etcdserverpb::Member& member, const MemberCall& call,
+             std::string* asked = nullptr) const;
+};
 
 }  // namespace raftkv::server

@@ -7,6 +7,8 @@ namespace {
 
 // A connection on which nobody speaks HTTP/2 by then, or agrees on TLS, is closed.
 constexpr int kHandshakeTimeoutMs = 10'000;
+// One without a call for this long is closed too, so that none stays open that its client has forgotten.
+constexpr int kIdleTimeoutMs = 120'000;
 
 }  // namespace
 
@@ -17,6 +19,7 @@ void SetServerArguments(grpc::ServerBuilder* builder) {
   builder->AddChannelArgument(GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, 5000);
   builder->AddChannelArgument(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
   builder->AddChannelArgument(GRPC_ARG_SERVER_HANDSHAKE_TIMEOUT_MS, kHandshakeTimeoutMs);
+  builder->AddChannelArgument(GRPC_ARG_MAX_CONNECTION_IDLE_MS, kIdleTimeoutMs);
   builder->SetMaxSendMessageSize(-1);
   // Clients are told, and many refuse longer metadata themselves: that ends one call only.
   builder->AddChannelArgument(GRPC_ARG_MAX_METADATA_SIZE, static_cast<int>(kHeaderBytesMax));

@@ -11,6 +11,7 @@
 #include "common/log.h"
 #include "server/config/etcd_version.h"
 #include "server/metrics/part_metrics.h"
+#include "server/node/relayed_call.h"
 #include "server/peer/peer_hash.h"
 
 namespace raftkv::server {
@@ -104,6 +105,7 @@ PeerHandlers FrontEnds::HandlersForPeers(OnNotes on_notes) {
   handlers.heal = std::bind_front(&FrontEnds::Heal, this);
   handlers.standing = std::bind_front(&RecoveryWatch::Answer, recovery_);
   handlers.members = std::bind_front(&FrontEnds::AnswerMembers, this);
+  handlers.relay = std::bind_front(ServeRelayed, std::cref(api_->methods()), identity_.id);
   handlers.token_uses = [this] { return tokens_->EncodeUses(Tokens::Clock::now()); };
   handlers.hash_kv = [this](uint64_t revision, const PeerHandlers::HashKvDone& done) {
     api_->maintenance().HashAt(

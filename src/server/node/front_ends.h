@@ -40,7 +40,10 @@ class FrontEnds {
   // Sets what gRPC's health service answers.
   void SetServing(bool serving) { client_api_->SetServing(serving); }
   // Refuses the members that `committed` lists as removed.
-  void SetMembers(const Membership& committed) { peer_service_->SetMembers(committed); }
+  void SetMembers(const Membership& committed) {
+    peer_service_->SetMembers(committed);
+    bytes_from_peers_.Forget(committed.removed);
+  }
 
   // Takes no new calls of clients, and waits for those under way, until shortly after `deadline`.
   void StopServingClients(std::chrono::system_clock::time_point deadline);

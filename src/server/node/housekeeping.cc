@@ -33,6 +33,13 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
                                   : continuous->AskForCopy(request.id());
     });
   }
+  api->cluster().SetFinalize([this] { return jobs_.record().Finalize(); });
+  metrics->Add([this](Metrics* out) {
+    out->SetGauge("raftkv_upgrade_held", "1 while this member waits for raftkvctl upgrade finalize",
+                  jobs_.record().holds_upgrade() ? 1 : 0);
+    out->SetGauge("raftkv_supported_feature_level", "The feature level of this member's version",
+                  store::kFeatureLevel);
+  });
   AddMetrics(metrics, &api->quotas(), member->state());
   AddMetrics(metrics, &jobs_.upkeep());
   AddMetrics(metrics, &jobs_.replica_check());

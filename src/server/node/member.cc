@@ -11,6 +11,7 @@
 #include "common/random_id.h"
 #include "server/metrics/part_metrics.h"
 #include "server/metrics/peer_metrics.h"
+#include "server/metrics/site_metrics.h"
 #include "server/snapshot/snapshot_store.h"
 
 namespace raftkv::server {
@@ -128,6 +129,7 @@ Member::Member(const ServerOptions& options, const MemberIdentity& identity, Mem
                     "Batches that took longer than --warning-apply-duration", slow_applies_.load());
   });
   AddMetrics(metrics, &raft_loop_);
+  AddSiteMetrics(metrics, &raft_loop_, identity.id);
   AddMetrics(metrics, &lease_loop_);
   AddMetrics(metrics, state());
   AddMetrics(metrics, engine());

@@ -54,8 +54,7 @@ void RecoveryWatch::Start() {
     pthread_setname_np(pthread_self(), "recovery");
     do {
       if (const auto reason = supervisor_.Step()) return restart_(*reason);
-    } while (
-        !WaitForStop(stop_.get_token(), std::chrono::milliseconds(start::Supervisor::kPauseMs)));
+    } while (!WaitForStop(stop_.get_token(), std::chrono::milliseconds(supervisor_.pause_ms())));
   });
 }
 

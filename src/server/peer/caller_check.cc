@@ -41,10 +41,8 @@ grpc::Status Refusal(const std::string& why) {
   return {grpc::StatusCode::FAILED_PRECONDITION, why};
 }
 
-// Returns the IP address in "10.0.0.1:2380", or in gRPC's "ipv6:%5B::1%5D:2380".
 std::string IpAddressOf(const PeerCaller& caller) {
-  std::string address = PercentDecode(caller.address).value_or(caller.address);
-  if (address.starts_with("ipv")) address.erase(0, std::string_view("ipv4:").size());
+  std::string address = AddressOf(caller);
   address = address.substr(0, address.rfind(':'));
   if (address.starts_with('[')) address = address.substr(1, address.size() - 2);
   return address.starts_with("::ffff:") ? address.substr(address.rfind(':') + 1) : address;
@@ -61,6 +59,13 @@ grpc::Status Logged(const PeerCaller& caller, grpc::Status verdict) {
 }
 
 }  // namespace
+
+// gRPC writes "ipv6:%5B::1%5D:2380".
+std::string AddressOf(const PeerCaller& caller) {
+  std::string address = PercentDecode(caller.address).value_or(caller.address);
+  if (address.starts_with("ipv")) address.erase(0, std::string_view("ipv4:").size());
+  return address;
+}
 
 PeerCaller ReadPeerCaller(const grpc::ServerContextBase& context) {
   PeerCaller caller = ReadMetadata([&](const char* name) {

@@ -166,13 +166,16 @@ StatusOr<OriginsByMember> CompareOrigins(const FirstStartOptions& options,
 StatusOr<peer::v1::FirstStartResponse> AskFirstStart(const Dialer& dialer, const Url& url,
                                                      ClusterId cluster, NodeId self, NodeId member,
                                                      const std::stop_token& stop) {
-  const auto stub = peer::v1::Peer::NewStub(dialer.ConnectToPeer(url));
-  grpc::ClientContext context;
-  AddPeerMetadata(&context, cluster, self, member, "");
-  context.set_deadline(std::chrono::system_clock::now() + kFirstStartTimeout);
-  const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
   peer::v1::FirstStartResponse response;
-  const grpc::Status call = stub->FirstStart(&context, {}, &response);
+  const auto deadline = std::chrono::system_clock::now() + kFirstStartTimeout;
+  const auto attempt = [&](const std::shared_ptr<grpc::Channel>& channel) {
+    grpc::ClientContext context;
+    AddPeerMetadata(&context, cluster, self, member, "");
+    context.set_deadline(deadline);
+    const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
+    return peer::v1::Peer::Stub(channel).FirstStart(&context, {}, &response);
+  };
+  const grpc::Status call = dialer.CallPeer(url, /*is_repeatable=*/true, attempt);
   // Not after a timeout: the name server may hang, and nothing could interrupt the wait for it.
   if (call.error_code() == grpc::StatusCode::UNAVAILABLE) WarnIfNameIsUnknown(url);
   const Status status = FromPeerStatus(call, "");

@@ -22,6 +22,8 @@ inline peer::v1::Notes EncodeHealthNote(const HealthNote& note) {
   out->set_hears_you(note.hears_you);
   out->set_hears_leader(note.hears_leader);
   out->set_has_handed_over(note.has_handed_over);
+  out->set_is_behind(note.is_behind);
+  out->set_asks_to_lead(note.asks_to_lead);
   return notes;
 }
 
@@ -34,7 +36,9 @@ inline HealthNote DecodeHealthNote(const peer::v1::HealthNote& in) {
           .commit = Index(in.commit()),
           .hears_you = in.hears_you(),
           .hears_leader = in.hears_leader(),
-          .has_handed_over = in.has_handed_over()};
+          .has_handed_over = in.has_handed_over(),
+          .is_behind = in.is_behind(),
+          .asks_to_lead = in.asks_to_lead()};
 }
 
 }  // namespace raftkv::server

@@ -13,24 +13,30 @@ constexpr auto kHashTimeout = std::chrono::minutes(5);  // hashing a large state
 
 StatusOr<HashKvAnswer> AskHashKv(const HashKvQuestion& question,
                                  const std::function<bool()>& stop) {
-  const auto stub = peer::v1::Peer::NewStub(question.dialer.ConnectToPeer(question.url));
-  grpc::ClientContext context;
-  AddPeerMetadata(&context, question.cluster, question.from, question.to, "");
-  context.set_deadline(std::chrono::system_clock::now() + kHashTimeout);
   peer::v1::HashKvRequest request;
   request.set_revision(question.revision);
   request.set_hash_optional(true);
   peer::v1::HashKvResponse response;
-  grpc::CompletionQueue queue;
-  grpc::Status status;
-  const auto call = stub->AsyncHashKv(&context, request, &queue);
-  call->Finish(&response, &status, nullptr);
-  void* tag = nullptr;
-  bool ok = false;
-  while (queue.AsyncNext(&tag, &ok, std::chrono::system_clock::now() + kStopPoll) ==
-         grpc::CompletionQueue::TIMEOUT) {
-    if (stop && stop()) context.TryCancel();
-  }
+  const auto deadline = std::chrono::system_clock::now() + kHashTimeout;
+  const auto attempt = [&](const std::shared_ptr<grpc::Channel>& channel) {
+    peer::v1::Peer::Stub stub(channel);
+    grpc::ClientContext context;
+    AddPeerMetadata(&context, question.cluster, question.from, question.to, "");
+    context.set_deadline(deadline);
+    grpc::CompletionQueue queue;
+    grpc::Status status;
+    const auto call = stub.AsyncHashKv(&context, request, &queue);
+    call->Finish(&response, &status, nullptr);
+    void* tag = nullptr;
+    bool ok = false;
+    while (queue.AsyncNext(&tag, &ok, std::chrono::system_clock::now() + kStopPoll) ==
+           grpc::CompletionQueue::TIMEOUT) {
+      if (stop && stop()) context.TryCancel();
+    }
+    return status;
+  };
+  const grpc::Status status =
+      question.dialer.CallPeer(question.url, /*is_repeatable=*/true, attempt);
   RAFTKV_RETURN_IF_ERROR(FromPeerStatus(status, "hashing at " + question.url.HostPort()));
   return HashKvAnswer{response.hash(),
                       response.revision(),

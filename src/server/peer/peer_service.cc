@@ -267,6 +267,7 @@ void PeerService::Start() {
   AcceptStanding();
   AcceptHashKv();
   AcceptTokenUses();
+  AcceptRelay();
   StrayCall::Expect(&other_calls_, &loop_);
 }
 
@@ -459,6 +460,27 @@ void PeerService::AcceptTokenUses() {
         peer::v1::TokenUsesResponse response;
         if (fault.ok()) response.set_uses(handlers_.token_uses());
         call->FinishAs(fault, response);
+      });
+}
+
+void PeerService::AcceptRelay() {
+  using Call = UnaryCall<peer::v1::RelayRequest, peer::v1::RelayResponse>;
+  Call::Start(
+      loop_.open(),
+      [this](auto* context, auto* request, auto* writer, void* tag) {
+        service_.RequestRelay(context, request, writer, loop_.queue(), loop_.queue(), tag);
+      },
+      [this](Call* call) {
+        const PeerCaller caller = ReadPeerCaller(call->context());
+        // UNIMPLEMENTED would send the caller to the client URL.
+        const grpc::Status fault = handlers_.relay
+                                       ? check_.Check(caller)
+                                       : grpc::Status(grpc::StatusCode::FAILED_PRECONDITION,
+                                                      "this member has not started yet");
+        if (!fault.ok()) return call->FinishAs(fault, {});
+        handlers_.relay(call->request(), AddressOf(caller), [call](const auto& response) {
+          call->FinishAs(grpc::Status::OK, response);
+        });
       });
 }
 

@@ -63,6 +63,10 @@ struct PeerHandlers {
   std::function<void(uint64_t revision, HashKvDone done)> hash_kv;
   // Returns when login tokens were last used (Tokens::EncodeUses).
   std::function<std::string()> token_uses;
+  // Serves a call that the member at `address` relays. `done` is called once, on any thread.
+  std::function<void(const peer::v1::RelayRequest&, const std::string& address,
+                     std::function<void(const peer::v1::RelayResponse&)> done)>
+      relay;
   // Receives snapshots. Not owned; must outlive the gRPC server.
   SnapshotReceiver* snapshots = nullptr;
 };
@@ -119,6 +123,7 @@ class PeerService {
   void AcceptFirstStart();
   void AcceptHashKv();
   void AcceptTokenUses();
+  void AcceptRelay();
 
   // Accepts or refuses a new stream. Call Forget when an accepted stream has ended.
   grpc::Status Admit(const PeerCaller& caller, const std::shared_ptr<OpenStream>& stream);

@@ -14,22 +14,26 @@
 namespace raftkv::server {
 namespace {
 
-constexpr auto kQuestionPatience = std::chrono::seconds(2);
+constexpr std::chrono::milliseconds kQuestionPatience(2000);
 // A change of members takes a round of Raft, and may wait for an election.
 constexpr auto kHealCallPatience = std::chrono::seconds(8);
 
 template <typename Request, typename Response>
 grpc::Status CallPeer(const Dialer& dialer, const std::stop_token& stop, const Url& url,
-                      std::chrono::seconds patience,
+                      std::chrono::milliseconds patience,
                       grpc::Status (peer::v1::Peer::Stub::*method)(grpc::ClientContext*,
                                                                    const Request&, Response*),
                       const Request& request, Response* response) {
-  const auto stub = peer::v1::Peer::NewStub(dialer.ConnectToPeer(url));
-  grpc::ClientContext context;
-  context.AddMetadata(kPeerMetaVersion, kPeerProtocolVersion);
-  context.set_deadline(std::chrono::system_clock::now() + patience);
-  const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
-  return (stub.get()->*method)(&context, request, response);
+  const auto deadline = std::chrono::system_clock::now() + patience;
+  return dialer.CallPeer(
+      url, /*is_repeatable=*/true, [&](const std::shared_ptr<grpc::Channel>& channel) {
+        peer::v1::Peer::Stub stub(channel);
+        grpc::ClientContext context;
+        context.AddMetadata(kPeerMetaVersion, kPeerProtocolVersion);
+        context.set_deadline(deadline);
+        const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
+        return (stub.*method)(&context, request, response);
+      });
 }
 
 void SetHistory(uint64_t cluster, const std::string& encoded, start::Standing* standing) {
@@ -75,6 +79,10 @@ peer::v1::StandingResponse EncodeStanding(const start::Standing& standing, int64
   message.set_outline(standing.outline.Encode());
   message.set_rollback(static_cast<uint32_t>(standing.rollback));
   message.set_has_acknowledged(standing.has_acknowledged);
+  message.set_nominee(standing.nominee.value());
+  message.set_run(standing.run);
+  message.set_applied_ms(standing.applied_ms);
+  message.set_heard_leader_ms(standing.heard_leader_ms);
   return message;
 }
 
@@ -91,23 +99,55 @@ start::Standing DecodeStanding(const peer::v1::StandingResponse& message) {
   standing.outline = raft::LogOutline::Decode(message.outline());
   standing.rollback = RollbackIn(message);
   standing.has_acknowledged = message.has_acknowledged();
+  standing.nominee = NodeId(message.nominee());
+  standing.run = message.run();
+  standing.applied_ms = message.applied_ms();
+  standing.heard_leader_ms = message.heard_leader_ms();
   return standing;
 }
 
 StatusOr<std::vector<start::Peer>> RecoveryCalls::Ask(const start::Questions& questions) {
+  std::stop_source give_up;
+  const std::stop_callback on_stop(stop_, [&give_up] { give_up.request_stop(); });
+  const Patience patience{kQuestionPatience / (questions.is_urgent ? 2 : 1), give_up.get_token()};
   std::vector<std::future<start::Peer>> asked;
   asked.reserve(questions.urls.size());
   for (const std::string& url : questions.urls) {
-    asked.push_back(std::async(std::launch::async, [&] { return AskAt(url, questions); }));
+    asked.push_back(
+        std::async(std::launch::async, [&] { return AskAt(url, questions, patience); }));
   }
   std::vector<start::Peer> peers;
   peers.reserve(asked.size());
-  for (auto& each : asked) peers.push_back(each.get());
-  if (stop_.stop_requested()) return ErrStopRequested();
+  for (auto& each : asked) {
+    while (each.wait_for(std::chrono::milliseconds(50)) != std::future_status::ready) {
+      if (questions.gives_way && questions.gives_way()) give_up.request_stop();
+    }
+    peers.push_back(each.get());
+  }
+  if (give_up.stop_requested()) return ErrStopRequested();
   return peers;
 }
 
-start::Peer RecoveryCalls::AskAt(const std::string& text, const start::Questions& questions) {
+// A recovery must not make a second cluster only because the links between the members are cut. So it
+// looks at the client URL of a member whose peer URL is silent. The two waits overlap, because a machine
+// that is gone answers neither.
+start::Peer RecoveryCalls::AskAt(const std::string& text, const start::Questions& questions,
+                                 const Patience& patience) {
+  const auto client_url = questions.client_urls.find(text);
+  if (!questions.own || client_url == questions.client_urls.end())
+    return AskAtPeerUrl(text, questions, patience);
+  const std::shared_future<start::Peer> at_peer_url =
+      std::async(std::launch::async, [&] { return AskAtPeerUrl(text, questions, patience); });
+  const bool has_ended = at_peer_url.wait_for(patience.for_each / 4) == std::future_status::ready;
+  if (has_ended && at_peer_url.get().standing) return at_peer_url.get();
+  const auto& [member, url] = client_url->second;
+  const std::optional<start::Peer> working =
+      FindMajorityAtClientUrl(member, url, *questions.own, patience);
+  return working && !at_peer_url.get().has_majority() ? *working : at_peer_url.get();
+}
+
+start::Peer RecoveryCalls::AskAtPeerUrl(const std::string& text, const start::Questions& questions,
+                                        const Patience& patience) {
   start::Peer peer{text};
   const StatusOr<Url> url = ParseListenUrl(text);
   peer.failure = url.status();
@@ -117,18 +157,14 @@ start::Peer RecoveryCalls::AskAt(const std::string& text, const start::Questions
     const bool has_nothing = peer.first_start && !peer.first_start->started;
     if (has_nothing || peer.failure.code() == Code::kUnavailable) return peer;
   }
-  Status asked = AskStanding(*url, questions.own, &peer);
+  Status asked = AskStanding(*url, questions.own, patience, &peer);
   // A member names its leader for a while after that one has gone, so that proves no majority.
   if (asked.code() == Code::kUnimplemented || (peer.standing && !peer.standing->leader.none())) {
-    asked = AskMembers(*url, &peer);
+    asked = AskMembers(*url, patience, &peer);
   } else if (asked.ok()) {
     asked = {Code::kUnavailable, "asking " + text + ": it has no leader"};
   }
   if (peer.failure.ok()) peer.failure = asked;
-  if (!peer.standing && questions.own && questions.client_urls.contains(text)) {
-    const auto& [member, client_url] = questions.client_urls.at(text);
-    AskAtClientUrl(member, client_url, *questions.own, &peer);
-  }
   if (peer.standing && peer.standing->peer_urls.empty()) peer.standing->peer_urls = {text};
   return peer;
 }
@@ -146,14 +182,14 @@ Status RecoveryCalls::AskFounder(const Url& url, NodeId member, start::Peer* pee
 }
 
 Status RecoveryCalls::AskStanding(const Url& url, const std::optional<start::Standing>& own,
-                                  start::Peer* peer) {
+                                  const Patience& patience, start::Peer* peer) {
   const int64_t asked_ms = WallMs();
   peer::v1::StandingRequest request;
   request.set_accepts_no_data(true);
   if (own) *request.mutable_own() = EncodeStanding(*own, asked_ms);
   peer::v1::StandingResponse response;
   RAFTKV_RETURN_IF_ERROR(
-      FromPeerStatus(CallPeer(peers_, stop_, url, kQuestionPatience,
+      FromPeerStatus(CallPeer(peers_, patience.stop, url, patience.for_each,
                               &peer::v1::Peer::Stub::Standing, request, &response),
                      "asking " + url.ToString()));
   if (response.has_no_data()) {
@@ -168,12 +204,13 @@ Status RecoveryCalls::AskStanding(const Url& url, const std::optional<start::Sta
   return Status::Ok();
 }
 
-Status RecoveryCalls::AskMembers(const Url& url, start::Peer* peer) const {
+Status RecoveryCalls::AskMembers(const Url& url, const Patience& patience,
+                                 start::Peer* peer) const {
   peer::v1::MembersResponse response;
-  RAFTKV_RETURN_IF_ERROR(
-      FromPeerStatus(CallPeer(peers_, stop_, url, kQuestionPatience, &peer::v1::Peer::Stub::Members,
-                              peer::v1::MembersRequest(), &response),
-                     "asking " + url.ToString()));
+  RAFTKV_RETURN_IF_ERROR(FromPeerStatus(
+      CallPeer(peers_, patience.stop, url, patience.for_each, &peer::v1::Peer::Stub::Members,
+               peer::v1::MembersRequest(), &response),
+      "asking " + url.ToString()));
   if (response.cluster() == 0 || response.from() == 0) {
     return {Code::kUnavailable, "asking " + url.ToString() + ": it has no cluster yet"};
   }
@@ -191,24 +228,27 @@ Status RecoveryCalls::AskMembers(const Url& url, start::Peer* peer) const {
 }
 
 // A linearizable list of members needs a majority, but no login.
-void RecoveryCalls::AskAtClientUrl(NodeId member, const std::string& url,
-                                   const start::Standing& own, start::Peer* peer) const {
+std::optional<start::Peer> RecoveryCalls::FindMajorityAtClientUrl(NodeId member,
+                                                                  const std::string& url,
+                                                                  const start::Standing& own,
+                                                                  const Patience& patience) const {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
   etcdserverpb::MemberListResponse response;
-  if (stop_.stop_requested() ||
-      !AskMember(clients_, url, "/etcdserverpb.Cluster/MemberList", "", request, &response,
-                 kQuestionPatience)
+  if (patience.stop.stop_requested() ||
+      !AskAtClientUrl(clients_, url,
+                      {"/etcdserverpb.Cluster/MemberList", request, &response, patience.for_each})
            .ok() ||
       response.header().cluster_id() != own.history.cluster.value() ||
       response.header().member_id() != member.value()) {
-    return;
+    return std::nullopt;
   }
-  peer->url = url;
-  SetHistory(response.header().cluster_id(), "", &peer->standing.emplace());
+  start::Peer peer{url, start::Standing{.peer_urls = {url}}};
+  SetHistory(response.header().cluster_id(), "", &*peer.standing);
   for (const etcdserverpb::Member& each : response.members()) {
-    peer->members.push_back({NodeId(each.id())});
+    peer.members.push_back({NodeId(each.id())});
   }
+  return peer;
 }
 
 Status RecoveryCalls::AskToHeal(const start::Peer& cluster, const start::HealCall& call) {

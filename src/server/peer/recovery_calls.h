@@ -2,6 +2,7 @@
 // on alone. It is the real network and clock for the code in src/start.
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -35,12 +36,23 @@ class RecoveryCalls final : public start::Surroundings {
   uint64_t Random() override;
 
  private:
-  start::Peer AskAt(const std::string& text, const start::Questions& questions);
+  // Says how long the calls of one Ask may take.
+  struct Patience {
+    std::chrono::milliseconds for_each;
+    std::stop_token stop;
+  };
+
+  start::Peer AskAt(const std::string& text, const start::Questions& questions,
+                    const Patience& patience);
+  start::Peer AskAtPeerUrl(const std::string& text, const start::Questions& questions,
+                           const Patience& patience);
   Status AskFounder(const Url& url, NodeId member, start::Peer* peer) const;
-  Status AskStanding(const Url& url, const std::optional<start::Standing>& own, start::Peer* peer);
-  Status AskMembers(const Url& url, start::Peer* peer) const;
-  void AskAtClientUrl(NodeId member, const std::string& url, const start::Standing& own,
-                      start::Peer* peer) const;
+  Status AskStanding(const Url& url, const std::optional<start::Standing>& own,
+                     const Patience& patience, start::Peer* peer);
+  Status AskMembers(const Url& url, const Patience& patience, start::Peer* peer) const;
+  std::optional<start::Peer> FindMajorityAtClientUrl(NodeId member, const std::string& url,
+                                                     const start::Standing& own,
+                                                     const Patience& patience) const;
 
   const MemberIdentity& identity_;
   const Dialer peers_;

@@ -28,6 +28,7 @@ ClusterView MemberChanges::View() const {
   for (const NodeId id : view.membership.learners) {
     if (core_->IsCaughtUp(id)) view.caught_up.insert(id);
   }
+  complete_view_(&view);
   return view;
 }
 

@@ -5,6 +5,7 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <utility>
 
 #include "common/status.h"
 #include "raft/core.h"
@@ -26,8 +27,13 @@ class MemberChanges {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // Creates an empty queue of changes. `core` must outlive this object.
-  explicit MemberChanges(raft::Core* core) : core_(core) {}
+  // Creates an empty queue of changes. `core` must outlive this object. `complete_view` adds what the
+  // core does not know.
+  MemberChanges(raft::Core* core, std::function<void(ClusterView*)> complete_view)
+      : core_(core), complete_view_(std::move(complete_view)) {}
+
+  // Call it only while this node leads.
+  ClusterView View() const;
 
   // Starts a change, or queues it. Without leadership it does nothing and reports kNotLeader.
   void Begin(ConfigChange change, ConfigDone done, Clock::time_point deadline);
@@ -60,10 +66,10 @@ class MemberChanges {
     Membership membership;
   };
 
-  ClusterView View() const;
   void StartWaiting();
 
   raft::Core* const core_;
+  const std::function<void(ClusterView*)> complete_view_;
   std::deque<Change> waiting_;
   std::optional<Change> under_way_;
   std::deque<Unapplied> unapplied_;  // by index

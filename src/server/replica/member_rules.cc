@@ -1,6 +1,7 @@
 #include "server/replica/member_rules.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/etcd_errors.h"
 #include "common/mutation.h"
@@ -41,6 +42,24 @@ bool CanSpare(const ClusterView& view, NodeId id) {
   return HasQuorum(voters, active);
 }
 
+// Returns the details for the member at `urls`, as a recovery has recorded them, if it has.
+MemberInfo LeftOutAt(const Membership& members, const std::vector<std::string>& urls) {
+  for (const auto& [id, info] : members.info) {
+    if (members.Contains(id) || !info.has_placement() ||
+        !std::ranges::is_permutation(info.peer_urls, urls)) {
+      continue;
+    }
+    return {urls, /*promote=*/!info.returns_as_learner, info.site, info.leader_priority};
+  }
+  return {urls, /*promote=*/true};
+}
+
+StatusOr<Membership> Readmit(const ClusterView& view, NodeId fresh,
+                             const std::vector<std::string>& peer_urls) {
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> urls, CheckPeerUrls(peer_urls));
+  return AddLearner(view.membership, fresh, LeftOutAt(view.membership, urls), SIZE_MAX);
+}
+
 }  // namespace
 
 bool HasQuorum(const std::set<NodeId>& voters, const std::set<NodeId>& active) {
@@ -59,17 +78,30 @@ StatusOr<std::vector<std::string>> CheckPeerUrls(const std::vector<std::string>&
   return out;
 }
 
+StatusOr<Membership> AddLearner(Membership members, NodeId id, MemberInfo added,
+                                size_t learners_max) {
+  if (members.Contains(id) || members.removed.contains(id)) return ErrMemberExists();
+  if (UrlIsTaken(members, id, added.peer_urls)) return ErrPeerUrlExists();
+  // Removed members have no order, so only one at each address may have a placement.
+  for (auto& [former, info] : members.info) {
+    if (std::ranges::is_permutation(info.peer_urls, added.peer_urls)) info.ClearPlacement();
+  }
+  members.learners.insert(id);
+  members.info[id] = std::move(added);
+  const auto counted = std::ranges::count_if(
+      members.learners, [&members](NodeId learner) { return !members.IsStandby(learner); });
+  if (!members.IsStandby(id) && static_cast<size_t>(counted) > learners_max)
+    return ErrTooManyLearners();
+  return members;
+}
+
 StatusOr<Membership> AddMember(const ClusterView& view, NodeId id,
                                const std::vector<std::string>& peer_urls, bool learner,
                                size_t learners_max) {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> urls, CheckPeerUrls(peer_urls));
-  Membership target = view.membership;
-  if (target.Contains(id) || target.removed.contains(id)) return ErrMemberExists();
-  if (UrlIsTaken(target, id, urls)) return ErrPeerUrlExists();
-  if (target.learners.size() >= learners_max) return ErrTooManyLearners();
-  target.learners.insert(id);
-  target.info[id] = MemberInfo{urls, /*promote=*/!learner};
-  return target;
+  MemberInfo added = LeftOutAt(view.membership, urls);
+  if (learner || added.site.empty()) added.promote = !learner;
+  return AddLearner(view.membership, id, std::move(added), learners_max);
 }
 
 StatusOr<Membership> RemoveMember(const ClusterView& view, NodeId id) {
@@ -78,6 +110,7 @@ StatusOr<Membership> RemoveMember(const ClusterView& view, NodeId id) {
   const bool voted = target.voters.erase(id) > 0;
   target.learners.erase(id);
   target.removed.insert(id);  // its URLs stay: who comes back with them is told
+  if (target.info.contains(id)) target.info[id].ClearPlacement();
   if (voted && !HasQuorum(target.voters, view.active)) return ErrNotEnoughStarted();
   return target;
 }
@@ -110,10 +143,11 @@ StatusOr<Membership> ReplaceInPlace(const ClusterView& view, NodeId old, NodeId 
   if (fresh.none() || target.Contains(fresh) || target.removed.contains(fresh)) {
     return ErrMemberExists();
   }
-  const MemberInfo info = target.info[old];
+  MemberInfo info = view.membership.InfoOf(old);
   if (info.peer_urls.empty()) return ErrBadMemberUrls();
   (Mutated(Mutation::kHealAsVoter) ? target.voters : target.learners).insert(fresh);
-  target.info[fresh] = {info.peer_urls, info.promote || view.membership.IsVoter(old)};
+  info.promote = view.membership.IsMeantToVote(old);
+  target.info[fresh] = std::move(info);
   return target;
 }
 
@@ -138,7 +172,7 @@ StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& requ
     }
   }
   if ((request.was_left_out && former_members > 0) || (is_left_behind && !has_come_back)) {
-    return AddMember(view, request.fresh, urls, /*learner=*/false, SIZE_MAX);
+    return Readmit(view, request.fresh, urls);
   }
   return Status(Code::kNotFound, former_members > 0
                                      ? "the member with these peer URLs was removed on purpose"
@@ -152,7 +186,7 @@ StatusOr<Membership> AdmitInPlace(const ClusterView& view,
       return ReplaceInPlace(view, id, fresh);
     }
   }
-  return AddMember(view, fresh, peer_urls, /*learner=*/false, SIZE_MAX);
+  return Readmit(view, fresh, peer_urls);
 }
 
 NodeId LearnerToPromote(const ClusterView& view) {

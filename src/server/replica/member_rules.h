@@ -14,10 +14,12 @@ namespace raftkv::server {
 
 // Holds what a leader knows when it decides about a change.
 struct ClusterView {
-  Membership membership;       // in force
-  std::set<NodeId> active;     // nodes heard from lately, including the leader itself
-  std::set<NodeId> caught_up;  // learners that could vote without holding up commits
-  std::set<NodeId> awaited;    // not heard from yet, because this leader is new
+  Membership membership;        // in force
+  std::set<NodeId> active;      // nodes heard from lately, including the leader itself
+  std::set<NodeId> caught_up;   // learners that could vote without holding up commits
+  std::set<NodeId> awaited;     // not heard from yet, because this leader is new
+  std::set<NodeId> unfit = {};  // sick, or far behind in applying (HealthJudge::IsFit)
+  bool allows_sites = true;     // all members have kFeatureLevelOfSites
 };
 
 // Returns whether the nodes in `active` include a majority of `voters`.
@@ -25,7 +27,8 @@ bool HasQuorum(const std::set<NodeId>& voters, const std::set<NodeId>& active);
 
 // Returns the configuration with the new member, or why the change is refused. A new voter is first
 // added as a learner and promoted once it has caught up, so that a member that never starts can't
-// cost the cluster its majority.
+// cost the cluster its majority. One that a recovery has left out gets its site back, and with it its
+// role. Standbys don't count towards `learners_max`.
 StatusOr<Membership> AddMember(const ClusterView& view, NodeId id,
                                const std::vector<std::string>& peer_urls, bool learner,
                                size_t learners_max);
@@ -59,6 +62,10 @@ StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& requ
 // Gives the node at `peer_urls` the place of a new member, whether or not it has one now.
 StatusOr<Membership> AdmitInPlace(const ClusterView& view,
                                   const std::vector<std::string>& peer_urls, NodeId fresh);
+
+// Adds `added` as a learner, unless its id or URLs are taken.
+StatusOr<Membership> AddLearner(Membership members, NodeId id, MemberInfo added,
+                                size_t learners_max);
 
 // Returns the learner to promote automatically, or none.
 NodeId LearnerToPromote(const ClusterView& view);

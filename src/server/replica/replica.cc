@@ -24,7 +24,7 @@ Replica::Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core
       rounds_(options.round_spacing_max),
       pacer_(core_->id(), options.batch_delay),
       succession_(core_.get(), options.tick, options.election_ticks),
-      member_changes_(core_.get()) {}
+      member_changes_(core_.get(), std::bind_front(&Replica::CompleteView, this)) {}
 
 void Replica::Start(Time now) {
   next_tick_ = now + options_.tick;
@@ -116,6 +116,8 @@ void Replica::CatchUpTicks(Time now) {
   ExpireRequests(now);
   backlog_.OnTick(core_->commit(), io_->applied());
   JudgeHealth();
+  FollowPreference();
+  MeasureStandbys();
   member_changes_.OnTick(now);
   NoticeRemoval();
 }
@@ -430,6 +432,7 @@ ReplicaStatus Replica::status() const {
   status.lineage = core_->outline().lineage;
   status.is_contradicted = core_->is_contradicted();
   status.contradictions = contradictions_;
+  status.standbys = standbys_;
   status.clock = cluster_clock_;
   status.apply_lag = options_.tick * static_cast<int64_t>(backlog_.lag_ticks());
   return status;

@@ -23,6 +23,8 @@
 #include "common/types.h"
 #include "raft/core.h"
 #include "raft/hold.h"
+#include "server/health/leader_preference.h"
+#include "server/replica/commit_times.h"
 #include "server/replica/election_story.h"
 #include "server/replica/member_changes.h"
 #include "server/replica/replica_io.h"
@@ -44,6 +46,15 @@ struct ReplicaOptions {
   uint32_t election_ticks = 10;  // as in raft::Options
   // If so, the member begins with Hold::kCampaign, for a few seconds or until SetHold is called.
   bool awaits_backup = false;
+};
+
+// Says how far a standby is behind its leader.
+struct StandbyStatus {
+  NodeId id;
+  uint64_t entries_behind = 0;       // committed ones that its log lacks
+  std::chrono::milliseconds lag{0};  // the age of the oldest of those
+  bool is_heard = false;
+  bool is_ready = false;  // to vote
 };
 
 // Holds a replica's current state, and counters since its start.
@@ -76,6 +87,8 @@ struct ReplicaStatus {
   raft::Lineage lineage;
   bool is_contradicted = false;  // as in raft::Core
   uint64_t contradictions = 0;
+  // As of the last tick. Null unless this member leads and has standbys.
+  std::shared_ptr<const std::vector<StandbyStatus>> standbys;
 };
 
 // Holds a client's write: an encoded command, and the function that receives its result. `done` is
@@ -143,7 +156,10 @@ class Replica {
   void AwaitStart(ReplicaRead read, bool requires_leader) {
     (requires_leader ? leader_waiters_ : replay_waiters_).push_back(std::move(read));
   }
+  // A target that is named keeps leadership, even if another member is preferred.
   void TransferLeadership(LeadershipTransfer transfer);
+  // Ends that exception, and forgets which preferred members have failed.
+  void FollowPreferenceAgain() { preference_.Reset(); }
   void ChangeMembers(ConfigChange change, ConfigDone done, Time deadline);
   // Deletes the log entries up to `index` (see raft::Core::CutLog).
   void CutLog(Index index) { core_->CutLog(index); }
@@ -308,6 +324,12 @@ class Replica {
   void JudgeHealth();
   void HandOverIfLeading();
 
+  // In replica_sites.cc.
+  void CompleteView(ClusterView* view) const;
+  void FollowPreference();
+  void AskToLead(NodeId target);
+  void MeasureStandbys();
+
   // In replica_members.cc: rare events.
   void CarryOutRole(const raft::RoleChange& change);
   void CarryOutInstall(const raft::SnapshotMeta& snapshot);
@@ -370,6 +392,9 @@ class Replica {
   bool commit_reported_ = false;  // whether membership_ was reported as committed
   uint32_t ticks_since_removed_ = 0;
   HealthJudge judge_{core_->id(), options_.tick, (options_.tick * options_.election_ticks)};
+  LeaderPreference preference_{core_->id(), judge_.limits()};
+  CommitTimes commit_times_;
+  std::shared_ptr<const std::vector<StandbyStatus>> standbys_;
   uint64_t hand_overs_ = 0;
   uint64_t log_cuts_ = 0;
   uint64_t snapshots_installed_ = 0;

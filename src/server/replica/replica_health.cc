@@ -13,7 +13,8 @@ void Replica::JudgeHealth() {
                           .applied = core_->applied(),
                           .installs_snapshot = core_->installing().has_value(),
                           .work = io_->SampleWork(),
-                          .is_contradicted = core_->is_contradicted()};
+                          .is_contradicted = core_->is_contradicted(),
+                          .apply_lag = options_.tick * static_cast<int64_t>(backlog_.lag_ticks())};
   for (const auto& [to, note] : judge_.Tick(facts)) io_->SendHealthNote(to, note);
   const Health health = judge_.health();
   if (health != before) {

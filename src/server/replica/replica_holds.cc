@@ -15,6 +15,7 @@ void Replica::SetHold(raft::Hold hold, Index needed) {
 
 void Replica::OnHealthNote(NodeId from, const HealthNote& note) {
   judge_.OnNote(from, note);
+  if (note.asks_to_lead) preference_.OnAskedToLead();
   if (core_->membership().IsVoter(from))
     commit_of_voters_ = std::max(commit_of_voters_, note.commit);
 }

@@ -5,6 +5,7 @@
 
 #include "common/random_id.h"
 #include "server/net/descriptors.h"
+#include "datadir/history_record.h"
 #include "store/files/engine_files.h"
 #include "store/mvcc/value_mover.h"
 #include "store/snapshot/snapshot_sink.h"
@@ -49,8 +50,11 @@ class Sink : public ChunkSink {
  public:
   Sink(store::Engine* engine, const std::string& directory, uint64_t id)
       : engine_(engine), sink_(directory, id, nullptr, engine->env()) {
+    // A cluster gets the id of its history at a later feature level than format 2.
+    const auto history = datadir::ReadClusterHistory(engine, directory + "/..", engine->env());
+    const bool may_be_old = engine->holds_formats() && (!history.ok() || history->id.none());
     // A snapshot may be what repairs this member, so damage does not stop it.
-    const StatusOr<bool> may = store::MayKeepValuesApart(engine->db(), engine->kv());
+    const StatusOr<bool> may = store::MayKeepValuesApart(engine->db(), engine->kv(), may_be_old);
     if (may.ok() && !*may) sink_.KeepValuesInline();
   }
 

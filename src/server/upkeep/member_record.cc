@@ -1,25 +1,22 @@
 #include "server/upkeep/member_record.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include "common/errors/reason.h"
+#include "common/events/events.h"
 #include "common/log.h"
 #include "common/random_id.h"
 #include "datadir/history_record.h"
+#include "datadir/member_roles.h"
 #include "store/records/shared_calendar.h"
 
 namespace raftkv::server {
 
 uint32_t CommonFeatureLevel(const Membership* membership, const store::KvStore& state) {
   if (membership == nullptr) return 1;
-  const std::set<NodeId> members = membership->All();
-  uint32_t level = store::kFeatureLevel;
-  for (const etcdserverpb::Member& member : state.Members()) {
-    if (!members.contains(NodeId(member.id()))) continue;
-    level = std::min(level, std::max<uint32_t>(member.feature_level(), 1));
-  }
+  uint32_t level = datadir::LowestPublishedLevel(*membership, state.Members());
+  if (membership->HasPlacements()) level = std::max(level, store::kFeatureLevelOfSites);
   // Once there were leases, they must be able to end. Once there were users, every write may name
   // its user. A member that can't apply such commands has stopped, and must not hold up the others.
   const store::AppliedRecord applied = state.applied();
@@ -29,8 +26,57 @@ uint32_t CommonFeatureLevel(const Membership* membership, const store::KvStore& 
 }
 
 void MemberRecord::UpdateFeatureLevel() {
-  const MutexLock lock(&level_mutex_);
-  member_->SetFeatureLevel(CommonFeatureLevel(member_->status().membership.get(), *store_));
+  {
+    const MutexLock lock(&level_mutex_);
+    member_->SetFeatureLevel(CommonFeatureLevel(member_->status().membership.get(), *store_));
+  }
+  if (!options_.holds_upgrades && !has_finalized_) return;
+  const std::vector<etcdserverpb::Member> published = store_->Members();
+  const auto stored = std::ranges::find(published, identity_.id.value(), &etcdserverpb::Member::id);
+  if (stored == published.end()) return;
+  holds_upgrade_ = stored->feature_level() < store::kFeatureLevel;
+  if (stored->feature_level() >= store::kFeatureLevelOfSlices &&
+      member_->feature_level() >= store::kFeatureLevelOfSlices) {
+    member_->data().recovered.log_store->AllowLineage();
+  }
+  etcdserverpb::Member due;
+  SetLevels(published, &due);
+  if (due.finalized_level() > stored->finalized_level()) PublishAttributes();
+}
+
+Status MemberRecord::Finalize() {
+  for (const etcdserverpb::Member& member : store_->Members()) {
+    if (std::max(member.feature_level(), member.supported_level()) >= store::kFeatureLevel)
+      continue;
+    return {Code::kFailedPrecondition,
+            "raftkv: " + member.name() + " last ran an older version; upgrade all members first"};
+  }
+  has_finalized_ = true;
+  LogEvent(EventKind::kMembers, LogLevel::kInfo, "finalizing the upgrade to feature level {}",
+           store::kFeatureLevel);
+  PublishAttributes();
+  return Status::Ok();
+}
+
+// Each member raises its own level. So one that has gone back to the older version meanwhile still keeps
+// the cluster's level down.
+void MemberRecord::SetLevels(const std::vector<etcdserverpb::Member>& published,
+                             etcdserverpb::Member* self) const {
+  uint32_t finalized = has_finalized_ ? store::kFeatureLevel : 0;
+  for (const etcdserverpb::Member& member : published)
+    finalized = std::max(finalized, member.finalized_level());
+  self->set_finalized_level(std::min(finalized, store::kFeatureLevel));
+  uint32_t level = store::kFeatureLevel;
+  if (options_.holds_upgrades) {
+    const Membership applied = AppliedMembership();
+    level = std::max(CommonFeatureLevel(&applied, *store_), self->finalized_level());
+  }
+  self->set_feature_level(level);
+  if (level < store::kFeatureLevel) self->set_supported_level(store::kFeatureLevel);
+}
+
+Membership MemberRecord::AppliedMembership() const {
+  return store_->Configuration().value_or(member_->data().recovered.log.membership);
 }
 
 etcdserverpb::Member MemberRecord::OwnAttributes() const {
@@ -38,7 +84,7 @@ etcdserverpb::Member MemberRecord::OwnAttributes() const {
   self.set_id(identity_.id.value());
   self.set_name(options_.name);
   self.set_backup_policy(backup_policy_);
-  self.set_feature_level(store::kFeatureLevel);
+  SetLevels(store_->Members(), &self);
   for (const Url& url : options_.advertise_client_urls) self.add_clienturls(url.ToString());
   if (ClusterHistory history = identity_.history->Get(); !history.id.none()) {
     if (history.origin == HistoryOrigin::kRestored) history.id_holders = {identity_.id};
@@ -68,8 +114,9 @@ void MemberRecord::PublishAttributes() {
       caught_up.ok() ? PublishUnlessStored() : PublishAgainUnlessStopped(caught_up);
     });
   };
-  if (!identity_.history->Get().id.none()) return publish(Status::Ok());
-  // This member may have named the history before a restart, and must not overwrite that.
+  if (!identity_.history->Get().id.none() && !options_.holds_upgrades) return publish(Status::Ok());
+  // This member may have named the history before a restart, and must not overwrite that. And one that
+  // holds upgrades must know the cluster's present level.
   member_->ReadBarrier(publish);
 }
 
@@ -110,8 +157,7 @@ void MemberRecord::NameHistory(Term term) {
   }
   const std::vector<etcdserverpb::Member> published = store_->Members();
   if (datadir::PublishedHistory(identity_.cluster_id, published)) return;
-  const Membership applied =
-      store_->Configuration().value_or(member_->data().recovered.log.membership);
+  const Membership applied = AppliedMembership();
   // A voter that has yet to publish may have an id, if an older version founded the cluster with it.
   const bool have_all_published = std::ranges::all_of(applied.voters, [&published](NodeId id) {
     return std::ranges::count(published, id.value(), &etcdserverpb::Member::id) > 0;

@@ -1,9 +1,13 @@
 // Publishes a member's record through the log: its name, client URLs and feature level, the id of the
 // cluster history, and notes for the calendar. It also acts on the other members' records.
+//
+// With --hold-upgrades, a member publishes the level that the cluster already has, and not that of its
+// version. Everything that waits for older members then waits for the operator too.
 #pragma once
 
 #include <atomic>
 #include <string>
+#include <vector>
 
 #include "common/machine/mutex.h"
 #include "server/view/executor.h"
@@ -32,6 +36,11 @@ class MemberRecord {
 
   // Gives the common level to the member, which refuses the commands of higher levels.
   void UpdateFeatureLevel();
+  // Returns whether this member has published a lower level than its version has.
+  bool holds_upgrade() const { return holds_upgrade_; }
+  // Begins to tell all members that they may publish this version's level. Returns kFailedPrecondition if
+  // one of them runs an older version. The applied state must be up to date.
+  Status Finalize();
 
   // Publishes the record, unless that was done before. Call it after each leader change; it tries until
   // it succeeds or the node stops.
@@ -48,7 +57,10 @@ class MemberRecord {
   void LearnHistory();
 
  private:
+  Membership AppliedMembership() const;
   etcdserverpb::Member OwnAttributes() const;
+  void SetLevels(const std::vector<etcdserverpb::Member>& published,
+                 etcdserverpb::Member* self) const;
   bool IsStored(const etcdserverpb::Member& attributes) const;
   void PublishUnlessStored();
   void PublishAgainUnlessStopped(const Status& status);
@@ -61,6 +73,8 @@ class MemberRecord {
   const store::KvStore* const store_;
   Mutex level_mutex_;  // so that an older level never overwrites a newer one
   std::atomic<bool> publishing_{false};
+  std::atomic<bool> holds_upgrade_{false};
+  std::atomic<bool> has_finalized_{false};  // since this process began
   // The history with the id that this member has proposed in `naming_term_`.
   std::string proposed_history_;
   Term naming_term_;

@@ -26,15 +26,6 @@ constexpr char kTokenUsesFile[] = "token-uses";
 constexpr char kTokenUsesVersion = 1;
 constexpr std::chrono::milliseconds kTokenSyncPeriodMax = std::chrono::seconds(5);
 
-// A call that asks one member for the uses that it knows.
-struct TokenUsesCall {
-  std::unique_ptr<peer::v1::Peer::Stub> stub;
-  grpc::ClientContext context;
-  std::unique_ptr<grpc::ClientAsyncResponseReader<peer::v1::TokenUsesResponse>> reader;
-  peer::v1::TokenUsesResponse response;
-  grpc::Status status;
-};
-
 }  // namespace
 
 TokenUseSync::TokenUseSync(Options options, Tokens* tokens)
@@ -78,25 +69,21 @@ void TokenUseSync::Run(const std::stop_token& stop) {
 // Asks all at once, so that a member that does not answer delays no other. Errors are not logged:
 // the transport reports members that are down, and older versions lack the call.
 void TokenUseSync::AskOtherMembers(const std::stop_token& stop) {
-  grpc::CompletionQueue queue;
-  std::list<TokenUsesCall> calls;
-  for (const auto& [id, url] : options_.other_members()) {
-    TokenUsesCall& call = calls.emplace_back();
-    call.stub = peer::v1::Peer::NewStub(options_.dialer.ConnectToPeer(url));
-    AddPeerMetadata(&call.context, options_.cluster, options_.self, id, "");
-    call.context.set_deadline(std::chrono::system_clock::now() + period_);
-    call.reader = call.stub->AsyncTokenUses(&call.context, {}, &queue);
-    call.reader->Finish(&call.response, &call.status, &call);
-  }
-  const std::stop_callback cancel(stop, [&calls] {
-    for (TokenUsesCall& call : calls) call.context.TryCancel();
-  });
-  void* tag = nullptr;
-  bool ok = false;
-  for (size_t left = calls.size(); left > 0 && queue.Next(&tag, &ok); --left) {
-    const auto* const call = static_cast<const TokenUsesCall*>(tag);
-    if (call->status.ok()) tokens_->AddUses(call->response.uses());
-  }
+  const auto deadline = std::chrono::system_clock::now() + period_;
+  const auto ask = [&](NodeId id, const Url& url) {
+    peer::v1::TokenUsesResponse response;
+    const auto attempt = [&](const std::shared_ptr<grpc::Channel>& channel) {
+      grpc::ClientContext context;
+      AddPeerMetadata(&context, options_.cluster, options_.self, id, "");
+      context.set_deadline(deadline);
+      const std::stop_callback cancel(stop, [&context] { context.TryCancel(); });
+      return peer::v1::Peer::Stub(channel).TokenUses(&context, {}, &response);
+    };
+    if (options_.dialer.CallPeer(url, /*is_repeatable=*/true, attempt).ok())
+      tokens_->AddUses(response.uses());
+  };
+  std::list<std::jthread> calls;
+  for (const auto& [id, url] : options_.other_members()) calls.emplace_back(ask, id, url);
 }
 
 // The file is not synced, so that Raft's log need not wait for it. The seal shows if a power failure

@@ -12,14 +12,15 @@
 
 namespace raftkv::store {
 
-StatusOr<bool> MayKeepValuesApart(rocksdb::DB* db, const FamilyHandle& kv) {
+StatusOr<bool> MayKeepValuesApart(rocksdb::DB* db, const FamilyHandle& kv, bool holds_formats) {
   std::string bytes;
   const rocksdb::Status status = db->Get(rocksdb::ReadOptions(), kv.get(), AppliedKey(), &bytes);
-  if (status.IsNotFound()) return true;
+  if (status.IsNotFound()) return !holds_formats;
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read the applied record"));
   RAFTKV_ASSIGN_OR_RETURN(const AppliedRecord applied, DecodeAppliedRecord(bytes));
   if (applied.layout != ValueLayout::kInline) return true;
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<etcdserverpb::Member> members, ReadMembers(db, kv));
+  if (members.empty()) return !holds_formats;
   return std::ranges::all_of(members, [](const etcdserverpb::Member& member) {
     return member.feature_level() >= kFeatureLevelOfApartValues;
   });

@@ -16,8 +16,9 @@
 namespace raftkv::store {
 
 // Returns whether the store may keep values apart. It may not while it has format 1 and a member
-// runs an older version, so that an upgrade can be taken back until it is complete.
-StatusOr<bool> MayKeepValuesApart(rocksdb::DB* db, const FamilyHandle& kv);
+// runs an older version, so that an upgrade can be taken back until it is complete. A store that knows
+// no member yet may, unless it `holds_formats` (see EngineOptions).
+StatusOr<bool> MayKeepValuesApart(rocksdb::DB* db, const FamilyHandle& kv, bool holds_formats);
 
 // The apply thread owns this object.
 //

@@ -59,6 +59,7 @@ std::string_view CommandTypeName(CommandType type);
 //   7  the same; members publish their history, and check each other's.
 //   8  the same; members apply a large entry in bounded memory.
 //   9  kRule.
+//  10  the same; a configuration may have sites and leader priorities.
 inline constexpr uint32_t kFeatureLevelOfLeases = 3;
 inline constexpr uint32_t kFeatureLevelOfAuth = 4;
 inline constexpr uint32_t kFeatureLevelOfRaise = 5;
@@ -67,7 +68,8 @@ inline constexpr uint32_t kFeatureLevelOfCopy = 6;
 inline constexpr uint32_t kFeatureLevelOfHistories = 7;
 inline constexpr uint32_t kFeatureLevelOfSlices = 8;
 inline constexpr uint32_t kFeatureLevelOfRules = 9;
-inline constexpr uint32_t kFeatureLevel = 9;
+inline constexpr uint32_t kFeatureLevelOfSites = 10;
+inline constexpr uint32_t kFeatureLevel = 10;
 
 // Returns the lowest feature level at which a member can apply this encoded command. It is above
 // kFeatureLevel for a type that this version does not know.

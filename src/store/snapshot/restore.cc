@@ -76,11 +76,12 @@ StatusOr<AppliedRecord> RestoredRecord(const AppliedRecord& before, const Restor
   return after;
 }
 
-// Returns the encoded history in a member's record, or nothing.
-std::string HistoryIn(std::string_view key, std::string_view record) {
+// Returns an empty member if the record can't be decoded.
+etcdserverpb::Member MemberIn(std::string_view key, std::string_view record) {
   const StatusOr<std::string_view> bytes = DecodeMemberRecord(key, record);
   etcdserverpb::Member member;
-  return bytes.ok() && member.ParseFromString(std::string(*bytes)) ? member.history() : "";
+  if (!bytes.ok() || !member.ParseFromString(std::string(*bytes))) member.Clear();
+  return member;
 }
 
 // Members without a history id go by the cluster id alone. A single member calls nobody.
@@ -99,15 +100,17 @@ Status CheckCannotMix(const ClusterHistory& history, const RestoreOptions& optio
 
 // The new history depends only on the restored state, so members agree on it however each of them
 // has got that state. Only members that read the same backup together may add `source_history`.
-Status MakeDatabase(SnapshotSink* sink, const std::vector<std::string>& published,
+Status MakeDatabase(SnapshotSink* sink, const std::vector<etcdserverpb::Member>& published,
                     const RestoreOptions& options) {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> tables, sink->Finish());
-  auto raft_meta = options.raft_meta;
+  auto raft_meta = options.make_raft_meta
+                       ? options.make_raft_meta(sink->header().membership, published)
+                       : options.raft_meta;
   NodeIdentity identity = options.identity;
   if (!options.members.empty()) {
     const SnapshotHeader& source = sink->header();
     std::optional<ClusterHistory> parent = options.source_history;
-    for (const std::string& each : published) KeepNewestHistory(source.cluster, each, &parent);
+    for (const auto& each : published) KeepNewestHistory(source.cluster, each.history(), &parent);
     // A snapshot of etcd names no cluster, and its position is made up.
     const LogPosition position = source.cluster.none() ? LogPosition() : source.applied.position;
     ClusterHistory history =
@@ -138,13 +141,13 @@ Status Build(const AppliedRecord& before, const RestoreOptions& options,
   if (options.engine.env == nullptr) RAFTKV_RETURN_IF_ERROR(MakeDirectories(directory));
   RAFTKV_RETURN_IF_ERROR(
       FromRocksDb(EnvOfRestore(options)->CreateDirIfMissing(directory), "making " + directory));
-  std::vector<std::string> published;
+  std::vector<etcdserverpb::Member> published;
   SnapshotSink sink(
       directory, std::nullopt,
       [&](std::string_view key, std::string_view record, std::optional<std::string>* replacement) {
         if (key == AppliedKey()) *replacement = applied;
         if (key.front() == kLeaseKind) *replacement = RestoredLease(key, record);
-        if (key.front() == kMemberKind) published.push_back(HistoryIn(key, record));
+        if (key.front() == kMemberKind) published.push_back(MemberIn(key, record));
         if (key == AuthKey()) {
           *replacement = RestoredAuth(key, record, options.identity.cluster);
         }

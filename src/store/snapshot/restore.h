@@ -5,13 +5,16 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "common/ids/cluster_history.h"
+#include "common/membership.h"
 #include "common/status.h"
 #include "common/types.h"
+#include "rpc.pb.h"
 #include "store/engine/engine.h"
 #include "store/mvcc/revision_clock.h"
 #include "store/snapshot/snapshot_file.h"
@@ -28,7 +31,11 @@ struct RestoreOptions {
   NodeIdentity identity;  // the new node's, with the new cluster's id
   // More records for raft_meta: the log's start at kRestoredPosition, a hard state of that term,
   // and the new membership. The log's code encodes them (src/wal).
-  std::vector<std::pair<std::string, std::string>> raft_meta;
+  using Records = std::vector<std::pair<std::string, std::string>>;
+  Records raft_meta;
+  // If set, it makes those records, from the source's configuration and its members' attributes.
+  std::function<Records(const Membership&, std::span<const etcdserverpb::Member>)> make_raft_meta =
+      {};
   // All members of the new cluster, which begins a new history. Leave it empty if the data only
   // changes its format, and the cluster stays the same.
   std::vector<NodeId> members;

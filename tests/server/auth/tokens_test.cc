@@ -49,6 +49,19 @@ store::AuthState StateWith(const std::string& token_key) {
   return state;
 }
 
+TEST(ScopedTokens, AreValidOnlyForTheirScope) {
+  const store::AuthState state = StateWith("key");
+  Tokens tokens(seconds(300));
+  const Tokens::Clock::time_point now(seconds(1000));
+  const std::string scoped = tokens.Make(state, {"root", 7}, now, "one call");
+  EXPECT_EQ(tokens.CheckScoped(state, scoped, "one call", now)->user, "root");
+  EXPECT_FALSE(tokens.CheckScoped(state, scoped, "another call", now).ok());
+  EXPECT_FALSE(tokens.CheckScoped(state, scoped, "one call", now + seconds(301)).ok());
+  EXPECT_FALSE(tokens.Check(state, scoped, now).ok()) << "it is no login";
+  const store::AuthState off;
+  EXPECT_FALSE(tokens.CheckScoped(off, tokens.Make(off, {"root", 7}, now, "call"), "call", now).ok());
+}
+
 class TokensTest : public testing::Test {
  protected:
   static constexpr seconds kTtl{300};

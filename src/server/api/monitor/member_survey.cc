@@ -2,12 +2,10 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
 #include <chrono>
 #include <thread>
 
 #include "common/formats/terminal.h"
-#include "server/net/member_client.h"
 
 namespace raftkv::server {
 
@@ -24,18 +22,16 @@ std::string MemberSurvey::Ask(size_t index, const char* method,
                               const std::function<uint64_t()>& answerer) const {
   // A stopping node waits for this, and has less than two seconds.
   constexpr std::chrono::milliseconds kTimeout{1000};
-  const std::string url = ClientUrlOf(members[index]);
-  if (url.empty()) return "it has never started";
-  const bool has_tls = std::ranges::any_of(members, [this](const etcdserverpb::Member& member) {
-    return member.id() == self && ClientUrlOf(member).starts_with("https:");
-  });
-  if (has_tls && !token.empty() && url.starts_with("http:"))
-    return "it was not asked, because it has no https:// client URL to protect your login";
-  const Status status = AskMember(dialer, url, method, token, request, response, kTimeout);
+  if (members[index].clienturls().empty()) return "it has never started";
+  std::string url = "its peer URL";
+  const Status status =
+      client.Ask(members[index],
+                 {method, request, response, kTimeout, token_for, /*is_repeatable=*/true}, &url);
   if (!status.ok()) {
     // gRPC's errors are long chains that end with the cause.
     const std::string chain = ": " + status.message();
-    return "no report from " + url + chain.substr(chain.rfind(": ")) +
+    const bool is_of_grpc = status.code() == Code::kOutcomeUnknown;
+    return "no report from " + url + chain.substr(is_of_grpc ? chain.rfind(": ") : 0) +
            (status.code() == Code::kUnimplemented ? "; its version is too old for this" : "");
   }
   if (answerer() != members[index].id())

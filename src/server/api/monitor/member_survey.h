@@ -11,14 +11,14 @@
 
 #include "activity.pb.h"
 #include "rpc.pb.h"
-#include "server/net/dialer.h"
+#include "server/net/member_client.h"
 
 namespace raftkv::server {
 
 // Thread-safe. Its functions block for up to a second.
 struct MemberSurvey {
-  const Dialer& dialer;
-  std::string token;
+  const MemberClient& client;
+  decltype(MemberCall::token_for) token_for;
   uint64_t self = 0;
   std::vector<etcdserverpb::Member> members;  // including this one
 

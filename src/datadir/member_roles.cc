@@ -1,0 +1,99 @@
+#include "datadir/member_roles.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "store/records/command.h"
+#include "wal/log_store.h"
+
+namespace raftkv::datadir {
+namespace {
+
+bool VotedOrReturnsAsVoter(const Membership& members, NodeId id) {
+  return members.Contains(id) ? members.IsMeantToVote(id) : !members.InfoOf(id).returns_as_learner;
+}
+
+// Returns the id under which `member` was in the former cluster, or none.
+NodeId FindPredecessor(const RestoredMember& member, const Membership& former,
+                       std::span<const etcdserverpb::Member> published) {
+  for (const auto& [id, info] : former.info) {
+    // A removed member keeps its placement only if a recovery has left it out.
+    const bool counts = former.Contains(id) || info.has_placement();
+    if (counts && std::ranges::is_permutation(info.peer_urls, member.peer_urls)) return id;
+  }
+  // Names such as "default" are too common to take a vote away from a member without a site.
+  for (const etcdserverpb::Member& each : published) {
+    const NodeId id(each.id());
+    if (each.name() == member.name && !former.InfoOf(id).site.empty()) return id;
+  }
+  return {};
+}
+
+}  // namespace
+
+uint32_t LowestPublishedLevel(const Membership& members,
+                              std::span<const etcdserverpb::Member> published) {
+  std::map<NodeId, uint32_t> levels;
+  for (const etcdserverpb::Member& member : published) {
+    const NodeId id(member.id());
+    if (members.Contains(id)) levels[id] = std::max<uint32_t>(member.feature_level(), 1);
+  }
+  uint32_t lowest = store::kFeatureLevel;
+  for (const auto& [id, level] : levels) lowest = std::min(lowest, level);
+  return lowest;
+}
+
+Membership AloneIn(Membership members, NodeId self, const std::vector<std::string>& peer_urls,
+                   ReturningRoles roles) {
+  const std::string own_site = members.InfoOf(self).site;
+  for (auto& [id, info] : members.info) {
+    if (roles == ReturningRoles::kSurvivorsSiteVotes && !info.site.empty()) {
+      info.returns_as_learner = info.site != own_site;
+    } else if (roles != ReturningRoles::kAllVote) {
+      info.returns_as_learner = !VotedOrReturnsAsVoter(members, id);
+    }
+  }
+  members.removed.merge(members.All());
+  members.removed.erase(self);
+  members.voters = {self};
+  members.outgoing.clear();
+  members.learners.clear();
+  members.info[self] = {peer_urls, /*promote=*/false, own_site,
+                        members.InfoOf(self).leader_priority};
+  return members;
+}
+
+Membership RestoredMembership(const std::vector<RestoredMember>& members, const Membership& former,
+                              std::span<const etcdserverpb::Member> published) {
+  // An older version would make every member a voter, and all members must begin alike.
+  const bool keeps_roles = former.HasPlacements() ||
+                           LowestPublishedLevel(former, published) >= store::kFeatureLevelOfSites;
+  Membership restored;
+  for (const RestoredMember& member : members) {
+    const NodeId before = keeps_roles ? FindPredecessor(member, former, published) : NodeId();
+    const MemberInfo& info = former.InfoOf(before);
+    restored.info[member.id] = {member.peer_urls, /*promote=*/false, info.site,
+                                info.leader_priority};
+    (VotedOrReturnsAsVoter(former, before) ? restored.voters : restored.learners).insert(member.id);
+  }
+  if (restored.voters.empty() && !restored.learners.empty()) {
+    // Only a standby is restored, so it becomes active.
+    restored.voters = restored.MembersAt(restored.InfoOf(*restored.learners.begin()).site);
+    std::erase_if(restored.learners,
+                  [&restored](NodeId id) { return restored.voters.contains(id); });
+  }
+  return restored;
+}
+
+void SetRestoredMembers(std::vector<RestoredMember> members, store::RestoreOptions* options) {
+  for (const RestoredMember& member : members) options->members.push_back(member.id);
+  options->make_raft_meta = [members = std::move(members)](
+                                const Membership& former,
+                                std::span<const etcdserverpb::Member> published) {
+    const LogPosition start = store::kRestoredPosition;
+    return wal::LogStore::BootstrapRecords(RestoredMembership(members, former, published), start,
+                                           {start.term, NodeId(), start.index});
+  };
+}
+
+}  // namespace raftkv::datadir
