@@ -7,6 +7,7 @@ import {addButton, disarmButton, memberButtons, nameOf} from "./members.js";
 import {formatSpan} from "./moment.js";
 import {colorOf, Plots} from "./plots.js";
 import {showQuotas} from "./quotas.js";
+import {describeSites} from "./sites.js";
 
 const ALARMS = {
   NOSPACE: "has run out of disk space, so puts are refused. Free some space.",
@@ -44,9 +45,11 @@ function describe({header, members = [], alarms = []}, mayManage) {
     // A line as in the plots: a coloured dot would pass for a sign of health.
     const mark = each.report ? el("span.mark.line", {ariaHidden: true}) : el("span.mark.bad", {ariaHidden: true}, "✕");
     if (each.report) mark.style.color = colorOf(i);
-    const role = each === leader ? el("b", "leader") : each.member.isLearner ? "learner" : "follower";
+    const learner = each.member.is_standby ? "standby" : "learner";
+    const role = each === leader ? el("b", "leader") : each.member.isLearner ? learner : "follower";
     return [
       [mark, el("span", {title: `id ${idText(each.member.ID)}`}, nameOf(each.member)),
+        each.member.site && el("span.muted", ` at ${each.member.site}`),
         each.member.ID === header.member_id && el("span.muted", " (this node)")],
       ...each.report ? [[role, ailment(each) && el("span.bad", ` (${ailment(each)})`)], ...figures(each.report, committed)]
         : [el("span.bad", "no answer"), ...Array(8).fill("")],
@@ -62,6 +65,7 @@ function describe({header, members = [], alarms = []}, mayManage) {
       members.map(row))),
     members.filter(ailment).map(each => el("p.problem",
       `${nameOf(each.member)} is ${ailment(each)}: ${each.report.health.reason}. ${each.report.health.advice}`)),
+    describeSites(members),
     describeBackup(members.filter(each => each.report)),
     alarms.map(alarm => el("p.problem",
       `${alarm.alarm}: ${nameOf(find(alarm.memberID)?.member ?? {ID: alarm.memberID ?? 0})} ${ALARMS[alarm.alarm]} `,

@@ -28,7 +28,7 @@ export function memberButtons({member, report}, leader, ownId) {
     confirmed("Remove", `Remove ${name} from the cluster?`,
       "It stops for good. To bring the machine back, you must add it as a new member with an empty data directory.",
       "cluster/member/remove", {ID: member.ID}),
-    report && (member.isLearner
+    report && !member.is_standby && (member.isLearner
       ? confirmed("Promote", `Give ${name} a vote?`, "It then counts towards the majority.",
         "cluster/member/promote", {ID: member.ID})
       : leader.report && leader.member.ID !== member.ID && leadButton(member, leader.member, ownId))];

@@ -201,3 +201,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} refuses writes for quota {{ $labels.quota }} {{ $labels.prefix }}. Delete keys there, or raise it with raftkvctl quota set."
+
+      - alert: RaftkvStandbyBehind
+        expr: min by (job, site) (raftkv_standby_lag_seconds) > 10 or max by (job, site) (raftkv_standby_ready) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.site }} of {{ $labels.job }} is behind or down, so a takeover would lose writes. Run raftkvctl site list."

@@ -124,3 +124,19 @@ tests:
           - {labels: '{alertname="RaftkvQuotaNearlyFull", quota="2"}', value: 1}
           - {labels: '{alertname="RaftkvQuotaNearlyFull", quota="3"}', value: 1}
           - {labels: '{alertname="RaftkvQuotaRefusesWrites", quota="3"}', value: 1}
+  # Standbys: one member of near is enough, far is behind, and idle lacks nothing but is down.
+  - interval: 1m
+    input_series:
+      - {series: 'raftkv_standby_lag_seconds{job="raftkv", site="near", member="1"}', values: '0x10'}
+      - {series: 'raftkv_standby_lag_seconds{job="raftkv", site="near", member="2"}', values: '900x10'}
+      - {series: 'raftkv_standby_ready{job="raftkv", site="near", member="1"}', values: '1x10'}
+      - {series: 'raftkv_standby_ready{job="raftkv", site="near", member="2"}', values: '0x10'}
+      - {series: 'raftkv_standby_lag_seconds{job="raftkv", site="far", member="3"}', values: '60x10'}
+      - {series: 'raftkv_standby_lag_seconds{job="raftkv", site="idle", member="4"}', values: '0x10'}
+      - {series: 'raftkv_standby_ready{job="raftkv", site="idle", member="4"}', values: '0x10'}
+    promql_expr_test:
+      - expr: count by (alertname, site) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="RaftkvStandbyBehind", site="far"}', value: 1}
+          - {labels: '{alertname="RaftkvStandbyBehind", site="idle"}', value: 1}

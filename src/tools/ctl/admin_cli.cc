@@ -9,6 +9,7 @@
 #include "tools/ctl/member_choice.h"
 #include "tools/ctl/member_commands.h"
 #include "tools/ctl/member_set.h"
+#include "tools/ctl/sites/site_calls.h"
 #include "tools/ctl/snapshot_commands.h"
 #include "tools/ctl/subcommands.h"
 #include "tools/support/text.h"
@@ -121,6 +122,9 @@ void AdminCli::AddMembers(CLI::App* app) {
         ->required();
   }
   add->add_flag("--learner", added.learner, "It stays a learner until it is promoted by hand");
+  add->add_option("--site", added.site,
+                  "The site that it runs at. Unless that is active, it becomes a standby")
+      ->check(CLI::Validator(CheckSiteArgument, ""));
   AddParsed(replace, "--timeout", &timeout, ParseTimeout, "How long to wait for the new member")
       ->default_str("10m");
   AddMemberSetCommand(group, this);

@@ -273,6 +273,8 @@ int Main(int argc, char** argv) {
   const auto undo = AddUndoCommand(&app);
   const auto coordination = AddCoordinationCommands(&app);
   const auto admin = AddAdminCommands(&app);
+  const auto sites = AddSiteCommands(&app);
+  const auto upgrade = AddUpgradeCommands(&app);
   const auto certs = AddCertsCommands(&app);
   const auto auth = AddAuthCommands(&app);
   const auto quotas = AddQuotaCommands(&app);
@@ -311,6 +313,8 @@ int Main(int argc, char** argv) {
   std::optional<int> ran = basic.Run(context);
   if (!ran) ran = undo->Run(context);
   if (!ran) ran = admin->Run(context);
+  if (!ran) ran = sites->Run(context);
+  if (!ran) ran = upgrade->Run(context);
   if (!ran) ran = coordination->Run(context);
   if (!ran) ran = auth->Run(context);
   if (!ran) ran = quotas->Run(context);

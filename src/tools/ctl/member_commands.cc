@@ -6,6 +6,8 @@
 #include "common/text.h"
 #include "common/url.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/monitor/overview.h"
+#include "tools/ctl/sites/site_calls.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
 
@@ -22,6 +24,15 @@ constexpr milliseconds kPromoteInterval(500);
 
 CallResult AddMember(Client* client, const NewMember& added,
                      etcdserverpb::MemberAddResponse* response) {
+  if (!added.site.empty() || added.leader_priority != 0) {
+    raftkvpb::SiteChange change;
+    raftkvpb::SiteChange::Add* const add = change.mutable_add();
+    add->set_site(added.site);
+    for (const std::string& url : added.peer_urls) add->add_peer_urls(url);
+    add->set_is_learner(added.learner);
+    add->set_leader_priority(added.leader_priority);
+    return ChangeSites(client, change, response);
+  }
   etcdserverpb::MemberAddRequest request;
   for (const std::string& url : added.peer_urls) request.add_peerurls(url);
   request.set_islearner(added.learner);
@@ -89,7 +100,12 @@ class Replacement {
   int Run() {
     if (const int code = List(); code != kExitOk) return code;
     if (const int code = FindOrAdd(); code != kExitOk) return code;
-    if (const int code = WaitForPromotion(); code != kExitOk) return code;
+    // If the old one is gone, an earlier run has done all but its last step.
+    const Member* const old = ById(old_id_);
+    const Member* const like = old != nullptr ? old : ById(new_id_);
+    const bool is_standby = like != nullptr && like->is_standby();
+    if (const int code = is_standby ? WaitForStandby() : WaitForPromotion(); code != kExitOk)
+      return code;
     return RemoveOld();
   }
 
@@ -138,6 +154,8 @@ class Replacement {
     } else if (ById(old_id_) == nullptr) {
       return Fail("there is no member " + IdText(old_id_) + " (see raftkvctl member list)");
     } else {
+      added_.site = ById(old_id_)->site();
+      added_.leader_priority = ById(old_id_)->leader_priority();
       etcdserverpb::MemberAddResponse response;
       const CallResult result = AddMember(client_, added_, &response);
       if (result.verdict == Verdict::kUnknown) return TakeOver(result);
@@ -164,6 +182,21 @@ class Replacement {
       return kExitUnknown;
     }
     return FindOrAdd();
+  }
+
+  int WaitForStandby() {
+    const Progress progress("waiting for " + added_.name + " to catch up");
+    while (client_->clock()->Now() < deadline_) {
+      raftkvpb::OverviewResponse overview;
+      (void)FetchOverview(client_, &overview);  // after a failure it is empty
+      const raftkvpb::StandbyLag* const lag = FindLag(overview, new_id_);
+      if (lag != nullptr && lag->is_ready()) return kExitOk;
+      client_->clock()->SleepFor(kPromoteInterval);
+    }
+    return Fail(
+        "member " + IdText(new_id_) +
+        " has not caught up in time, and the old member was not touched. See that it runs, and "
+        "run the same command again");
   }
 
   int WaitForPromotion() {

@@ -16,6 +16,8 @@ struct NewMember {
   std::string name;
   std::vector<std::string> peer_urls;  // already checked by ParsePeerUrls
   bool learner = false;
+  std::string site = {};
+  uint32_t leader_priority = 0;
 };
 
 // Parses a list such as "http://a:1,http://b:2" into canonical URLs, or returns kInvalidArgument.
@@ -28,7 +30,8 @@ int RunMemberUpdate(Client* client, const Output& output, uint64_t id,
                     const std::vector<std::string>& peer_urls);
 
 // Puts `added` in the place of the member `old_id`: adds it as a learner, says how to start it,
-// promotes it once it has caught up, and removes the old one. Continues where an earlier run
+// promotes it once it has caught up, and removes the old one. It gets the old one's site, and
+// stays a standby if that was one. Continues where an earlier run
 // stopped, so an interrupted run can simply be repeated. Gives up waiting after `timeout`.
 int RunMemberReplace(Client* client, const Output& output, uint64_t old_id, const NewMember& added,
                      std::chrono::milliseconds timeout);

@@ -69,7 +69,8 @@ StatusOr<MemberDifference> CompareMembers(const etcdserverpb::MemberListResponse
     if (listed != wanted.end()) {
       std::erase_if(difference.missing,
                     [&](const NewMember& each) { return each.name == listed->name; });
-      if (member.islearner()) difference.listed_learners.push_back(listed->name);
+      if (member.islearner() && !member.is_standby())
+        difference.listed_learners.push_back(listed->name);
       keeps_voter = keeps_voter || !member.islearner();
     } else if (std::ranges::count(wanted, member.name(), &NewMember::name) > 0) {
       return InvalidArgument("the member " + member.name() + " has the peer URL " +

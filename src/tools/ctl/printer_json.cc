@@ -119,6 +119,9 @@ Json ToJson(const etcdserverpb::Member& member) {
   SetStrings(&json, "peerURLs", member.peerurls());
   SetStrings(&json, "clientURLs", member.clienturls());
   Set(&json, "isLearner", member.islearner());
+  Set(&json, "site", member.site());
+  Set(&json, "is_standby", member.is_standby());
+  Set(&json, "leader_priority", uint64_t{member.leader_priority()});
   return json;
 }
 

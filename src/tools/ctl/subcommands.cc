@@ -1,5 +1,8 @@
 #include "tools/ctl/subcommands.h"
 
+#include <absl/strings/ascii.h>
+
+#include <iostream>
 #include <map>
 
 #include <CLI/CLI.hpp>
@@ -75,6 +78,14 @@ std::vector<cli::Topic> SubcommandTopics(const CLI::App& app) {
 bool OnlyReads(const CLI::App& app) {
   const std::vector<CLI::App*> given = app.get_subcommands();
   return given.empty() ? CommandWithTraits::TraitsOf(&app).only_reads : OnlyReads(*given.front());
+}
+
+bool IsConfirmed(std::ostream* err) {
+  *err << "Go on? [y/N] " << std::flush;
+  std::string answer;
+  if (!std::getline(std::cin, answer)) *err << "\n";
+  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
+  return answer == "y" || answer == "yes";
 }
 
 int UsageError(const Output& output, const std::string& message) {

@@ -53,6 +53,9 @@ bool OnlyReads(const CLI::App& app);
 // Prints what is wrong with the command line, and returns kExitUsage.
 int UsageError(const Output& output, const std::string& message);
 
+// Asks whether to go on, and reads the answer from standard input.
+bool IsConfirmed(std::ostream* err);
+
 // Holds subcommands and the functions that run them. A derived class also holds their arguments,
 // so it must live until the command line was parsed and the subcommand has run.
 class Subcommands {
@@ -97,6 +100,10 @@ std::unique_ptr<Subcommands> AddUndoCommand(CLI::App* app);
 std::unique_ptr<Subcommands> AddActivityCommands(CLI::App* app);
 // Adds member, alarm, defrag, hashkv and snapshot (admin_cli.cc).
 std::unique_ptr<Subcommands> AddAdminCommands(CLI::App* app);
+// Adds site and prefer-leader (sites/site_cli.cc).
+std::unique_ptr<Subcommands> AddSiteCommands(CLI::App* app);
+// Adds upgrade (upgrade/upgrade_cli.cc).
+std::unique_ptr<Subcommands> AddUpgradeCommands(CLI::App* app);
 // Adds certs, which works on files alone and uses no client or printer (certs_cli.cc).
 std::unique_ptr<Subcommands> AddCertsCommands(CLI::App* app);
 // Adds user, role and auth (auth_cli.cc).

@@ -1,5 +1,6 @@
 #include "tools/dump/describe.h"
 #include "common/formats/base64.h"
+#include "common/utf8.h"
 #include "tools/dump/facts.h"
 
 #include <set>
@@ -408,6 +409,9 @@ Json MembershipJson(const Membership& membership) {
   for (const auto& [id, info] : membership.info) {
     Json member{{"id", IdText(id.value())}, {"peer_urls", info.peer_urls}};
     if (info.promote) member["promote"] = true;
+    if (!info.site.empty()) member["site"] = AsProtoText(info.site);
+    if (info.leader_priority != 0) member["leader_priority"] = info.leader_priority;
+    if (info.returns_as_learner) member["returns_as_learner"] = true;
     members.push_back(std::move(member));
   }
   return {{"voters", IdsJson(membership.voters)},
@@ -435,6 +439,11 @@ std::string ConfigText(const Json& config) {
       out += " " + EscapeText(url.get_ref<const std::string&>());
     }
     if (member.contains("promote")) out += " (to be promoted)";
+    if (member.contains("site"))
+      out += " (site " + EscapeText(member["site"].get<std::string>()) + ")";
+    if (member.contains("leader_priority"))
+      out += " (leader priority " + member["leader_priority"].dump() + ")";
+    if (member.contains("returns_as_learner")) out += " (comes back as a learner)";
   }
   return out;
 }

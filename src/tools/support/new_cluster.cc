@@ -17,11 +17,11 @@
 #include "common/url.h"
 #include "common/utf8.h"
 #include "datadir/markers.h"
+#include "datadir/member_roles.h"
 #include "datadir/new_directory.h"
 #include "store/engine/directory_lock.h"
 #include "store/files/engine_files.h"
 #include "wal/first_start.h"
-#include "wal/log_store.h"
 
 namespace raftkv::tools {
 namespace {
@@ -170,26 +170,22 @@ StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,
   }
   RAFTKV_ASSIGN_OR_RETURN(const auto members, ParseCluster(flags));
   const std::string& token = flags.initial_cluster_token;
-  Membership membership;
+  std::vector<datadir::RestoredMember> restored;
   std::set<std::string> names;
   for (const auto& [name, urls] : members) {
-    const NodeId id = DeriveNodeId(token, name);
-    membership.voters.insert(id);
-    membership.info[id].peer_urls = urls;
+    restored.push_back({DeriveNodeId(token, name), name, urls});
     names.insert(name);
   }
+  std::ranges::sort(restored, {}, &datadir::RestoredMember::id);
   store::RestoreOptions options;
   options.engine.path = data_dir + "/db";
   options.identity.cluster = DeriveClusterId(token, names);
   options.identity.node = DeriveNodeId(token, flags.name);
   options.identity.node_name = flags.name;
-  options.members.assign(membership.voters.begin(), membership.voters.end());
+  datadir::SetRestoredMembers(std::move(restored), &options);
   options.revision_bump = flags.bump_revision;
   options.mark_compacted = flags.mark_compacted;
   options.drop_auth = flags.drop_auth;
-  const LogPosition start = store::kRestoredPosition;
-  options.raft_meta =
-      wal::LogStore::BootstrapRecords(membership, start, {start.term, NodeId(), start.index});
   return options;
 }
 

@@ -68,7 +68,7 @@ int RunDoctorWithBundle(Client* client, const Output& output, bool as_json, cons
                         bool names_keys) {
   if (path.empty()) return UsageError(output, "--bundle needs the name of a file");
   raftkvpb::OverviewResponse overview;
-  const CallResult fetched = FetchOverview(client, &overview);
+  const CallResult fetched = FetchWholeOverview(client, &overview);
   std::vector<Finding> findings;
   const int code = PrintDiagnosis(client, fetched, overview, output, as_json, &findings);
   if (fetched.verdict != Verdict::kDone) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <thread>
 
@@ -17,6 +18,7 @@
 #include "store/engine/directory_lock.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/member_choice.h"
+#include "tools/ctl/subcommands.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
 
@@ -24,6 +26,7 @@ namespace raftkv::tools::ctl {
 namespace {
 
 constexpr const char* kRecover = "recover";
+constexpr const char* kTakeOver = "site take-over";
 
 // Returns the node's own directory, which is a folder in that of etcd after a takeover.
 StatusOr<std::string> OwnDirectory(const std::string& given) {
@@ -41,12 +44,16 @@ bool IsInUse(const std::string& data_dir) {
   return holder.ok() && holder->has_value();
 }
 
-Status Request(const std::string& data_dir, const datadir::RecoverRequest& request) {
-  // The node may run as another user, and must be able to read it.
+// The node may run as another user, and must be able to read what `write` writes.
+Status WriteForNode(const std::function<Status()>& write) {
   const mode_t mask = umask(022);
-  Status written = datadir::WriteRecoverRequest(data_dir, request);
+  Status written = write();
   umask(mask);
   return written;
+}
+
+Status Request(const std::string& data_dir, const datadir::RecoverRequest& request) {
+  return WriteForNode([&] { return datadir::WriteRecoverRequest(data_dir, request); });
 }
 
 StatusOr<datadir::Survivor> ExamineStopped(const std::string& data_dir) {
@@ -100,17 +107,46 @@ int RecoverStopped(const Output& output, const std::vector<std::string>& directo
   return kExitOk;
 }
 
+std::optional<StatusOr<std::string>> AwaitAnswer(const std::string& data_dir) {
+  // It asks the other members twice, and starts again in between.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+  const Progress progress("waiting for the node of " + data_dir);
+  while (std::chrono::steady_clock::now() < deadline) {
+    if (auto answer = datadir::TakeRecoverAnswer(data_dir)) return answer;
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  }
+  return std::nullopt;
+}
+
+// Prints the node's answer, and returns the exit code.
+int AskForTakeover(const Output& output, const std::string& data_dir, datadir::TakeoverStep step) {
+  const Status asked = WriteForNode([&] { return datadir::WriteTakeoverRequest(data_dir, step); });
+  if (!asked.ok()) return Fail(output, kTakeOver, asked.message());
+  const std::optional<StatusOr<std::string>> answer = AwaitAnswer(data_dir);
+  if (!answer) {
+    // A request that the node has not taken must not be carried out later.
+    if (datadir::TakeTakeoverRequest(data_dir) || step == datadir::TakeoverStep::kPlan) {
+      return Fail(
+          output, kTakeOver,
+          "the node has not responded, and nothing was changed. It may be starting, or run an "
+          "older version; see its log");
+    }
+    return Fail(
+        output, kTakeOver,
+        "outcome unknown: the takeover may still be under way, for example if it reads a large "
+        "backup. See the members' logs, and raftkvctl site list",
+        kExitUnknown);
+  }
+  if (!answer->ok()) return Fail(output, kTakeOver, answer->status().message());
+  *output.out << **answer << std::flush;
+  return kExitOk;
+}
+
 // Returns kOutcomeUnknown if the node has not answered, and may still act.
 StatusOr<std::string> AskRunning(const std::string& data_dir,
                                  const datadir::RecoverRequest& request) {
-  // It asks the other members twice, and starts again in between.
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
   RAFTKV_RETURN_IF_ERROR(Request(data_dir, request));
-  const Progress progress("waiting for the node of " + data_dir);
-  while (std::chrono::steady_clock::now() < deadline) {
-    if (auto answer = datadir::TakeRecoverAnswer(data_dir)) return *std::move(answer);
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-  }
+  if (auto answer = AwaitAnswer(data_dir)) return *std::move(answer);
   return Status(Code::kOutcomeUnknown,
                 "the node has not answered; see its log, and start it again with this version if "
                 "it has ended or is older. To call this off, remove " +
@@ -144,8 +180,10 @@ int HealById(Client* client, const Output& output, uint64_t id) {
   }
   if (const int code = Report(result, kCommand, output); code != kExitOk) return code;
   *output.out << "Member " << IdText(request.id()) << " is replaced by member "
-              << IdText(response.member().id())
-              << " at the same address, which votes once it has caught up.\nIf its node is not "
+              << IdText(response.member().id()) << " at the same address, which "
+              << (response.member().is_standby() ? "stays a standby"
+                                                 : "votes once it has caught up")
+              << ".\nIf its node is not "
                  "running, start it as usual. It sets its old data aside by itself.\n";
   return kExitOk;
 }
@@ -169,14 +207,27 @@ int RunRecover(const Output& output, const RecoverFlags& flags) {
   return RecoverRunning(output, directories, flags);
 }
 
+int RunTakeover(const Output& output, const TakeoverFlags& flags) {
+  const StatusOr<std::string> own = OwnDirectory(flags.data_dir);
+  if (!own.ok()) return Fail(output, kTakeOver, own.status().message());
+  if (!IsInUse(*own)) {
+    return Fail(output, kTakeOver,
+                "no node runs in " + *own +
+                    ". Start the site's members first, so that they can compare their logs");
+  }
+  const int code = AskForTakeover(output, *own, datadir::TakeoverStep::kPlan);
+  if (code != kExitOk || flags.is_dry_run) return code;
+  if (!flags.is_confirmed && !IsConfirmed(output.err))
+    return Fail(output, kTakeOver, "nothing was changed; answer y, or use --yes");
+  return AskForTakeover(output, *own, datadir::TakeoverStep::kCarryOut);
+}
+
 int RunRollback(const Output& output, const std::string& data_dir,
                 datadir::RollbackChoice::Kind choice) {
   constexpr const char* kCommand = "rollback";
   const StatusOr<std::string> own = OwnDirectory(data_dir);
   if (!own.ok()) return Fail(output, kCommand, own.status().message());
-  const mode_t mask = umask(022);  // as in Request
-  const Status written = datadir::WriteRollbackChoice(*own, {choice});
-  umask(mask);
+  const Status written = WriteForNode([&] { return datadir::WriteRollbackChoice(*own, {choice}); });
   if (!written.ok()) return Fail(output, kCommand, written.message());
   *output.out << (choice == datadir::RollbackChoice::Kind::kAccept
                       ? "The cluster keeps its data. If its backup is newer, it goes on as a new "

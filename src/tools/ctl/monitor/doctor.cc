@@ -20,6 +20,7 @@
 #include "tools/ctl/monitor/overview.h"
 #include "tools/ctl/monitor/quota_findings.h"
 #include "tools/ctl/monitor/space_findings.h"
+#include "tools/ctl/sites/site_findings.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
@@ -67,6 +68,7 @@ class Examination {
     std::ranges::move(CheckRollbacks(overview_), std::back_inserter(findings_));
     Check("settings", "the members report no difference in flags that must be alike",
           &Examination::Settings);
+    std::ranges::move(CheckSites(overview_), std::back_inserter(findings_));
     return std::move(findings_);
   }
 
@@ -95,10 +97,14 @@ class Examination {
 
   void Members() {
     for (const MemberOverview& member : overview_.members()) {
+      if (member.has_report() && !member.error().empty()) {
+        Warning(NameOf(member) + " responds only at its client URL; " + member.error(),
+                "Check that the members reach each other's peer URLs, and see the other findings.");
+      }
       if (member.has_report()) continue;
       Problem(
           NameOf(member) + ": " + member.error(),
-          "Start it, or check that the other members can reach its client URL. If it is gone "
+          "Start it, or check that the other members can reach its peer URL. If it is gone "
           "for good, use 'raftkvctl member replace'; if only its data is, start it with --heal.");
     }
   }
@@ -119,7 +125,15 @@ class Examination {
     const std::string counts =
         fmt::format("{} of {} voters answer, and a majority is {}", answering, voters, majority) +
         (stuck == 0 ? "" : fmt::format(", but {} {} stuck", stuck, stuck == 1 ? "is" : "are"));
-    if (!has_leader) {
+    const auto is_standby = [](const MemberOverview& member) {
+      return member.member().is_standby();
+    };
+    if (!has_leader && std::ranges::any_of(overview_.members(), is_standby)) {
+      Problem(
+          "there is no leader; " + counts,
+          "Nothing can be written until a majority runs and its members reach each other. If the "
+          "active site is lost, run 'raftkvctl site take-over DATA-DIR' on a standby's machine.");
+    } else if (!has_leader) {
       Problem("there is no leader; " + counts,
               "Nothing can be written until a majority runs and its members reach each other. If a "
               "majority is lost for good, run 'raftkvctl recover DATA-DIR' on a survivor.");
@@ -190,6 +204,15 @@ class Examination {
     }
     if (versions.size() > 1)
       Warning(list, "New features are refused until all members have them. Finish the upgrade.");
+    if (const auto held = std::ranges::find_if(overview_.members(), HoldsUpgrade);
+        held != overview_.members().end()) {
+      Warning(
+          fmt::format("the upgrade is held at feature level {:.0f} of {:.0f}",
+                      MetricOf(*held, "raftkv_feature_level"),
+                      MetricOf(*held, "raftkv_supported_feature_level")),
+          "You can still go back, and new features are refused. When the new version has proved "
+          "itself, run 'raftkvctl upgrade finalize'.");
+    }
   }
 
   void Settings() {
@@ -380,7 +403,7 @@ std::vector<Finding> Diagnose(const raftkvpb::OverviewResponse& overview, const 
 
 int RunDoctor(Client* client, const Output& output, bool as_json) {
   raftkvpb::OverviewResponse overview;
-  const CallResult fetched = FetchOverview(client, &overview);
+  const CallResult fetched = FetchWholeOverview(client, &overview);
   std::vector<Finding> findings;
   return PrintDiagnosis(client, fetched, overview, output, as_json, &findings);
 }

@@ -1,12 +1,47 @@
 #include "tools/ctl/monitor/overview.h"
 
 #include <algorithm>
+#include <chrono>
+#include <thread>
+#include <utility>
+#include <vector>
 
+#include "common/formats/moment.h"
 #include "monitor.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
+namespace {
+
+// `ahead_ms` is how far the clock of the member that made the overview is ahead of this machine's.
+void AskDirectly(const Client& usual, int64_t ahead_ms, raftkvpb::MemberOverview* member) {
+  ClientOptions options = usual.options();
+  options.explain_problems = false;
+  options.dial_timeout = options.command_timeout = std::chrono::seconds(1);
+  const bool needs_tls = options.endpoints.front().starts_with("https:");
+  for (const std::string& url : member->member().clienturls()) {
+    const StatusOr<std::vector<std::string>> endpoints = ParseEndpoints(url);
+    if (!endpoints.ok() || (needs_tls && !url.starts_with("https:"))) continue;
+    const raftkvpb::ReportRequest request;
+    raftkvpb::ReportResponse report;
+    const int64_t asked_ms = NowMs() + ahead_ms;
+    const CallResult result =
+        Client(options, usual.clock())
+            .Probe(endpoints->front(),
+                   Bind<raftkvpb::Monitor>(&raftkvpb::Monitor::Stub::Report, request, &report));
+    if (result.verdict != Verdict::kDone ||
+        report.status().header().member_id() != member->member().id())
+      return;
+    const int64_t answered_ms = std::max(asked_ms, NowMs() + ahead_ms);
+    member->set_clock_offset_ms(report.time_ms() -
+                                std::clamp(report.time_ms(), asked_ms, answered_ms));
+    *member->mutable_report() = std::move(report);
+    return;
+  }
+}
+
+}  // namespace
 
 CallResult FetchOverview(Client* client, raftkvpb::OverviewResponse* overview) {
   const raftkvpb::OverviewRequest request;
@@ -19,6 +54,24 @@ CallResult FetchOverview(Client* client, raftkvpb::OverviewResponse* overview) {
   return result;
 }
 
+CallResult FetchWholeOverview(Client* client, raftkvpb::OverviewResponse* overview) {
+  const int64_t asked_ms = NowMs();
+  CallResult result = FetchOverview(client, overview);
+  if (result.verdict != Verdict::kDone) return result;
+  int64_t ahead_ms = 0;
+  for (const raftkvpb::MemberOverview& member : overview->members()) {
+    if (member.member().id() != overview->header().member_id()) continue;
+    const int64_t theirs_ms = member.report().time_ms();
+    ahead_ms = theirs_ms - std::clamp(theirs_ms, asked_ms, std::max(asked_ms, NowMs()));
+  }
+  std::vector<std::jthread> questions;
+  for (raftkvpb::MemberOverview& member : *overview->mutable_members()) {
+    if (!member.has_report())
+      questions.emplace_back(AskDirectly, std::cref(*client), ahead_ms, &member);
+  }
+  return result;
+}
+
 std::string NameOf(const raftkvpb::MemberOverview& member) {
   const std::string& name = member.member().name();
   return name.empty() ? IdText(member.member().id()) : EscapeText(name);
@@ -26,6 +79,10 @@ std::string NameOf(const raftkvpb::MemberOverview& member) {
 
 bool Leads(const raftkvpb::MemberOverview& member) {
   return member.report().status().leader() == member.member().id();
+}
+
+bool HoldsUpgrade(const raftkvpb::MemberOverview& member) {
+  return MetricOf(member, "raftkv_upgrade_held") != 0;
 }
 
 uint64_t EntriesBehind(const raftkvpb::OverviewResponse& overview,

@@ -11,12 +11,18 @@ namespace raftkv::tools::ctl {
 
 // Asks any endpoint for the reports of all members. Blocks.
 CallResult FetchOverview(Client* client, raftkvpb::OverviewResponse* overview);
+// Works like FetchOverview, and then asks the members without a report at their client URLs. So a member
+// that is cut off from the others is not taken for one that is down. Such a member keeps its `error`.
+CallResult FetchWholeOverview(Client* client, raftkvpb::OverviewResponse* overview);
 
 // Returns a member's name, or its id if it has never started.
 std::string NameOf(const raftkvpb::MemberOverview& member);
 
 // Returns whether the member says that it leads.
 bool Leads(const raftkvpb::MemberOverview& member);
+
+// Returns whether the member waits for `raftkvctl upgrade finalize`.
+bool HoldsUpgrade(const raftkvpb::MemberOverview& member);
 
 // Returns how many committed entries a member has yet to apply. The member must have answered.
 uint64_t EntriesBehind(const raftkvpb::OverviewResponse& overview,

@@ -47,6 +47,7 @@ std::string TopRow(const raftkvpb::MemberOverview& member, uint64_t behind,
     return value ? fmt::format("{:.{}f}", *value, decimals) : "-";
   };
   const char* role = member.member().islearner() ? "learner" : "follower";
+  if (member.member().is_standby()) role = "standby";
   return fmt::format(
       kTopRow, NameOf(member), Leads(member) ? "leader" : role, behind, cell(requests, 0),
       cell(latency, 1), cell(sync, 1), cell(cpu, 0),

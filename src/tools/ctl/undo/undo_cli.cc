@@ -3,8 +3,6 @@
 #include <optional>
 #include <string>
 
-#include <absl/strings/ascii.h>
-
 #include "common/cli/cli11.h"
 #include "common/formats/moment.h"
 #include "tools/ctl/call.h"
@@ -16,14 +14,6 @@
 
 namespace raftkv::tools::ctl::undo {
 namespace {
-
-bool IsConfirmed(std::ostream* err) {
-  *err << "Go on? [y/N] " << std::flush;
-  std::string answer;
-  if (!std::getline(std::cin, answer)) *err << "\n";
-  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
-  return answer == "y" || answer == "yes";
-}
 
 class UndoCli : public Subcommands {
  public:
