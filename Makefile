@@ -173,7 +173,8 @@ sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	  run() { hours=$$(awk "BEGIN { print $(or $(HOURS),1) * $$1 }"); shift; \
 	    build/release/bin/raftkv-sim --hours "$$hours" --jobs 0 --keep-going "$$@" || status=$$?; }; \
 	  run 1/8 --bad-days --sick-members --filling-disks --with lost-tail membership; \
-	  run 1/8 --bad-days; run 1/8 --old-copies; run 3/8 --shrink; run 1/8 --sick-members; run 1/8 --filling-disks; \
+	  run 1/8 --bad-days; run 1/8 --bad-days --sites; run 1/8 --old-copies; run 2/8 --shrink; \
+	  run 1/8 --sick-members; run 1/8 --filling-disks; \
 	  exit $$status
 
 bench: ## Install etcd's server (not started) to measure against, and build

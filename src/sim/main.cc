@@ -203,6 +203,9 @@ int Main(int argc, char** argv) {
   app.add_flag("--bad-days", line.limits.is_bad_day,
                "Simulate an operator's mishaps with volumes, twin clusters and recoveries")
       ->excludes("--timed");
+  app.add_flag("--sites", line.limits.has_sites,
+               "With --bad-days: six members at two sites, which are also switched and lost")
+      ->needs("--bad-days");
   app.add_flag("--sick-members", line.limits.has_sick_members,
                "Simulate slow and hanging disks and bad links, and judge availability")
       ->excludes("--timed");

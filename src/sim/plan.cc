@@ -241,6 +241,10 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
     if (rng.Percent(40)) plan.start.state = start::InitialState::kAuto;
     plan.start.restore.if_empty = rng.Percent(35);
   }
+  if (limits.has_sites) {
+    plan.has_sites = true;
+    plan.nodes = 6;
+  }
   if (limits.has_old_copies) {
     plan.has_old_copies = true;
     plan.start.restore.if_empty = rng.Percent(60);

@@ -77,6 +77,7 @@ struct Plan {
   bool has_backup = false;
   // Logs may fork, which the checkers of a history would take for a bug. OldCopies judges instead.
   bool has_old_copies = false;
+  bool has_sites = false;  // the first half of the machines is at one site, and the rest at another
   uint64_t mebibyte = 1 << 20;  // scales the sizes that the jobs fix in MiB
   uint64_t job_slowness = 1;    // the pauses of periodic jobs are up to this many times as long
   uint64_t apply_ns_per_byte = 10;
@@ -106,6 +107,7 @@ struct PlanLimits {
   bool has_sick_members = false;
   bool has_filling_disks = false;
   bool has_old_copies = false;  // runs alone
+  bool has_sites = false;       // only on a bad day
 
   bool has_preset() const {
     return is_bad_day || has_sick_members || has_filling_disks || has_old_copies;

@@ -208,6 +208,7 @@ PlanLimits Shrink(uint64_t seed, const PlanLimits& limits, Outcome outcome,
 std::string ReplayArguments(uint64_t seed, const PlanLimits& limits) {
   std::string command = "--seed " + std::to_string(seed);
   if (limits.is_bad_day) command += " --bad-days";
+  if (limits.has_sites) command += " --sites";
   if (limits.has_old_copies) command += " --old-copies";
   if (limits.has_sick_members) command += " --sick-members";
   if (limits.has_filling_disks) command += " --filling-disks";

@@ -17,7 +17,7 @@ RunSummary ExpectBadDayToPass(uint64_t seed, const PlanLimits& limits = {.is_bad
 TEST(SimBadDaysTest, FixedSeedsPassAndHaveEveryKindOfEvent) {
   RunSummary all;
   for (uint64_t seed = 1; seed <= 30; ++seed) all.Add(ExpectBadDayToPass(seed));
-  for (size_t i = 0; i < all.bad_days.size(); ++i) {
+  for (size_t i = 0; i < static_cast<size_t>(Event::kSiteSwitch); ++i) {
     EXPECT_GT(all.bad_days[i], 0u) << kEventNames[i];
   }
   EXPECT_GT(all.snapshots, 0u);
@@ -32,6 +32,26 @@ TEST(SimBadDaysTest, FixedSeedsPassWithOldCopies) {
     EXPECT_GT(all.bad_days[static_cast<size_t>(event)], 0u)
         << kEventNames[static_cast<size_t>(event)];
   }
+}
+
+TEST(SimBadDaysTest, SitesAreSwitchedAndLost) {
+  RunSummary all;
+  for (uint64_t seed = 1; seed <= 10; ++seed)
+    all.Add(ExpectBadDayToPass(seed, {.is_bad_day = true, .has_sites = true}));
+  for (auto i = static_cast<size_t>(Event::kSiteSwitch); i < all.bad_days.size(); ++i) {
+    EXPECT_GT(all.bad_days[i], 0u) << kEventNames[i];
+  }
+}
+
+TEST(SimBadDaysTest, SitesAreSwitchedAndLostAmidOtherFaults) {
+  const PlanLimits limits{.with = {Fault::kPowerLoss, Fault::kPartition, Fault::kMessageLoss, Fault::kTransfer},
+                          .is_bad_day = true,
+                          .has_sites = true};
+  RunSummary all;
+  for (uint64_t seed = 1; seed <= 5; ++seed) all.Add(ExpectBadDayToPass(seed, limits));
+  EXPECT_GT(all.bad_days[static_cast<size_t>(Event::kSiteSwitch)], 0u);
+  EXPECT_GT(all.bad_days[static_cast<size_t>(Event::kTakeover)], 0u);
+  EXPECT_GT(all.acknowledged, 0u);
 }
 
 TEST(SimBadDaysTest, ASeedAlwaysGivesTheSameRun) {

@@ -78,7 +78,9 @@ bool Site::AwaitWhole(uint64_t patience_us) const {
         leader->cluster()->checker.LastWrite(leader->node.core().applied()) < before)
       return false;
     const Membership& members = leader->node.core().membership();
-    return !members.IsJoint() && members.voters.size() == size() &&
+    const auto has_its_role = [&members](NodeId id) { return members.IsVoter(id) || members.IsStandby(id); };
+    return !members.IsJoint() && members.All().size() == size() &&
+           std::ranges::all_of(members.All(), has_its_role) && members.IsVoter(leader->node.id()) &&
            std::ranges::all_of(*this, [leader](const Host* host) {
              return HasCaughtUp(*host, *leader) && !NeedsHealing(*host);
            });
@@ -130,7 +132,7 @@ void Site::HealOne(Host* leader) {
     if (!Follows(*host, *leader) || !CanSurvive(*host)) continue;
     const NodeId id = host->node.id();
     const Membership& members = leader->node.core().membership();
-    if (members.IsLearner(id) && !members.info.at(id).promote) {
+    if (members.IsLearner(id) && !members.info.at(id).promote && !members.IsStandby(id)) {
       const auto promote = [id](const server::ClusterView& view) {
         return server::PromoteMember(view, id);
       };

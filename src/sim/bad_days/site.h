@@ -24,7 +24,7 @@ class Site : public Hosts {
 
   // Returns whether the member has applied all that the leader has, and lacks nothing that it promised.
   static bool HasCaughtUp(const Host& host, const Host& leader);
-  // Returns whether all become intact voters of one cluster, which takes a new write.
+  // Returns whether all become intact voters or standbys of one cluster, which takes a new write.
   bool AwaitWhole(uint64_t patience_us) const;
   // Chooses a history and does what `raftkvctl doctor` advises, until the cluster is whole. If no
   // intact data is left, founds an empty cluster. Throws Stuck if that does not help.

@@ -39,7 +39,7 @@ bool IsCalendarAhead(Host* host) {
 
 void Story::Found() {
   site_.SetWriting(true);
-  if (rng_.Percent(20)) twin_.emplace(world_, 1).SetWriting(true);
+  if (rng_.Percent(20) && !world_->plan().has_sites) twin_.emplace(world_, 1).SetWriting(true);
   world_->Trace(fmt::format("members={} auto={} heal={} restore={} twin={}", site_.size(),
                             flags_.state == start::InitialState::kAuto, flags_.heals,
                             flags_.restore.if_empty, twin_.has_value()));
@@ -72,7 +72,7 @@ void Story::Play() {
   for (uint64_t i = 1; i <= mishaps; ++i) {
     world_->Count(Fault::kMishap);
     world_->crashes_left = rng_.Percent(60) ? rng_.Between(1, 4) : 0;
-    const Cure cure = PlayMishap(is_whole);
+    const Cure cure = world_->plan().has_sites ? PlayWithSites(is_whole) : PlayMishap(is_whole);
     const bool was_whole = is_whole;
     is_whole = i == mishaps || rng_.Percent(55);
     if (is_whole) {
@@ -107,6 +107,7 @@ void Story::Settle(Cure cure) {
   StopCrashes();
   if (twin_) twin_->Repair();
   world_->Trace("the cluster is whole");
+  if (world_->plan().has_sites) two_sites_.CheckOrSetUp();
 }
 
 void Story::Pass(uint64_t seconds_max) {
@@ -145,6 +146,26 @@ Story::Cure Story::PlayMishap(bool is_whole) {
   if (choice < 30) return LoseVolumes(rng_.Percent(40));
   if (choice < 55) return RecoverByMistake();
   return choice < 78 ? LoseMajority(is_whole && is_alone_) : DamageMembers(is_whole);
+}
+
+Story::Cure Story::PlayWithSites(bool is_whole) {
+  const uint64_t choice = rng_.Below(100);
+  if (!is_whole || choice < 30) {
+    PlayMishap(is_whole);
+    return Cure::kOperator;  // Those mishaps take every machine for a voter.
+  }
+  world_->is_calm = false;
+  if (choice < 65) {
+    two_sites_.FinishSwitch(two_sites_.BeginSwitch());
+    return Cure::kUnaided;
+  }
+  is_backup_clear_ = false;
+  const bool is_calm = world_->crashes_left == 0;
+  two_sites_.LoseActiveSite();
+  // With a wrong clock, the lost site's last writes may seem newer than the takeover.
+  const bool have_right_clocks =
+      std::ranges::all_of(site_, [](const Host* host) { return host->clock_ahead_us == 0; });
+  return is_calm && have_right_clocks ? Cure::kUnaided : Cure::kOperator;
 }
 
 Story::Cure Story::LoseVolumes(bool of_all) {

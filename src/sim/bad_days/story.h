@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "sim/bad_days/site.h"
+#include "sim/bad_days/two_sites.h"
 #include "sim/faults.h"
 
 namespace raftkv::sim::bad_days {
@@ -27,6 +28,7 @@ class Story {
 
   void Found();
   Cure PlayMishap(bool is_whole);
+  Cure PlayWithSites(bool is_whole);
   Cure LoseVolumes(bool of_all);
   Cure LoseEverything();
   Cure PutOldCopyBack();
@@ -48,6 +50,7 @@ class Story {
   const start::Flags& flags_ = world_->plan().start;
   // With other faults, an operator may be needed after any mishap.
   const bool is_alone_ = world_->plan().HasOnly(Fault::kMishap);
+  TwoSites two_sites_{world_, &site_, is_alone_};  // only with Plan::has_sites
   std::optional<Site> twin_;
   std::vector<Volume> old_copies_;  // one for each machine
   bool is_backup_clear_ = false;    // it holds one line of histories, so a restore needs no choice

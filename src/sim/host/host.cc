@@ -77,7 +77,7 @@ void Host::RunProcess() {
     return;
   }
   std::optional<std::string> reason;
-  while (!(reason = process_->supervisor->Step())) Sleep(start::Supervisor::kPauseMs);
+  while (!(reason = process_->supervisor->Step())) Sleep(process_->supervisor->pause_ms());
   process_->end_reason = *reason;
 }
 

@@ -75,6 +75,7 @@ class Host final : private start::StartHost,
 
   // --- These do what `recover`, `member heal`, `rollback`, `move-leader` and `defrag` do. ---
   void RequestRecovery(const datadir::RecoverRequest& request);
+  void RequestTakeover();  // as `site take-over --yes`
   void MemberHeal(Host* other);
   void ChooseRollback(datadir::RollbackChoice::Kind choice);
   void TransferLeadership(NodeId to) override;

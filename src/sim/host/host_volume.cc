@@ -89,6 +89,15 @@ void Host::RequestRecovery(const datadir::RecoverRequest& request) {
   if (node.disk().dead()) Crash(CrashKind::kPower, 0);
 }
 
+void Host::RequestTakeover() {
+  world_->Trace("the operator runs site take-over on " + name_);
+  node.disk().KillAfter(UINT64_MAX);
+  const Status written =
+      datadir::WriteTakeoverRequest(flags.data_dir, datadir::TakeoverStep::kCarryOut, node.env());
+  if (!written.ok() && !HasDiskFault()) throw Crashed(written.message());
+  if (node.disk().dead()) Crash(CrashKind::kPower, 0);
+}
+
 void Host::ChooseRollback(datadir::RollbackChoice::Kind choice) {
   const bool accepts = choice == datadir::RollbackChoice::Kind::kAccept;
   world_->Trace(
