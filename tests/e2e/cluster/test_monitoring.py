@@ -87,6 +87,12 @@ def test_prometheus_has_data_for_every_panel_and_alert(make_cluster, tmp_path):
     node.start().wait_ready()
     outcome(node.client.get, b"k", revision=99)
     raftkvctl([peer], "quota", "set", "/app/", "--bytes=1MB", "--keys=9", "--command-timeout=30s")
+    # Only a leader has the metrics of standbys.
+    for words in (["site", "set", "east", node.name, peer.name],
+                  ["member", "add", "n3", "--site=west", f"--peer-urls=http://127.0.0.1:{free_port()}"]):
+        raftkvctl([peer], *words, "--command-timeout=30s")
+    if cluster.leader() is peer:
+        peer.client.invoke("Maintenance/MoveLeader", targetID=node.status().header.member_id)
     (tmp_path / "config").write_text(json.dumps({"scrape_configs": [{
         "job_name": "raftkv", "scrape_interval": "500ms",
         "static_configs": [{"targets": [f"127.0.0.1:{node.http_port}"]}]}]}))

@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import shutil
 import subprocess
 
 import pytest
@@ -51,7 +52,7 @@ def restart_each(nodes, binary, workload, rng):
         workload.wait_acked(100)
 
 
-LEVEL = 9  # kFeatureLevel in src/store/records/command.h
+LEVEL = 10  # kFeatureLevel in src/store/records/command.h
 
 
 @pytest.mark.deadline(1500)
@@ -73,6 +74,127 @@ def test_a_rolling_upgrade_and_the_way_back(make_cluster, previous):
     for node in cluster.nodes:
         wait_until(lambda node=node: node.metric("raftkv_feature_level") == LEVEL,
                    lambda node=node: f"{node} has level {LEVEL}", 10)
+
+
+def wait_for_level_at_all(cluster, level):
+    wait_until(lambda: all(node.metric("raftkv_feature_level") == level for node in cluster.nodes),
+               f"all members have level {level}", 30)
+
+
+def upgrade_and_hold(cluster, rng):
+    """Upgrades a running cluster under load."""
+    with Workload(cluster, 0, prefix=b"up") as workload:
+        for node in cluster.nodes:
+            node.own_flags["hold-upgrades"] = "true"
+        restart_each(cluster.nodes, cluster.binary, workload, rng)
+    workload.check_cluster(cluster, rng)
+    wait_until(lambda: all(node.metric("raftkv_upgrade_held") == 1 for node in cluster.nodes), "all members hold it")
+
+
+def wipe_and_heal(node):
+    node.kill()
+    shutil.rmtree(node.data_dir)
+    node.start(heal="true").wait_ready(60)
+    wait_until(lambda: node.http_get("/readyz")[0] == 200 and node.metric("raftkv_upgrade_held") == 1,
+               f"{node} votes again, and holds the upgrade", 60)
+
+
+@pytest.mark.deadline(1500)
+def test_a_held_upgrade_can_be_undone(make_cluster, tmp_path):
+    rng, place, old = random.Random(67), tmp_path / "backup", raftkvd_of(BEFORE_SLICES)
+    tools = releases.build(BEFORE_SLICES, "raftkvctl", "raftkv-dump")
+
+    def run_old(program, *words):
+        done = subprocess.run([tools / program, *map(str, words)], capture_output=True, text=True, check=False)
+        assert done.returncode == 0, f"{program} {words}:\n{done.stdout}{done.stderr}"
+
+    cluster = make_cluster(3, backup_to=place, **QUICK)
+    for node in cluster.nodes:
+        node.binary = old
+    upgrade_and_hold(cluster.start(), rng)
+    wait_for_level_at_all(cluster, 7)
+    assert "held at feature level 7" in run_raftkvctl(cluster.nodes, "doctor").stdout.decode()
+    for feature in (["quota", "set", "a/", "--keys=5"], ["site", "set", "east", "n1"], ["prefer-leader", "n1"]):
+        assert "upgrade finalize" in raftkvctl(cluster.nodes, *feature, "--command-timeout=30s", code=1)
+    cluster.leader().client.put(b"large", b"v" * 100_000, lease=Leases(cluster.leader().client).grant(3000).ID)
+    wipe_and_heal(cluster.nodes[2])
+    raftkvctl(cluster.nodes, "move-leader", "n3", "--command-timeout=30s")
+    raftkvctl(cluster.nodes, "backup", "now", "--command-timeout=30s")
+    raftkvctl(cluster.nodes, "snapshot", "save", tmp_path / "held.db", "--command-timeout=30s")
+    written = values(cluster.leader())
+    wait_backed_up(cluster.leader())
+    wait_for_level_at_all(cluster, 7)
+    cluster.stop()
+
+    for node in cluster.nodes:
+        run_old("raftkv-dump", "verify", node.data_dir)
+    run_old("raftkvctl", "backup", "verify", place)
+    for kind, source in (("backup", place), ("snapshot", tmp_path / "held.db")):
+        [node] = make_cluster(1, initial_cluster_token="restored").nodes
+        run_old("raftkvctl", kind, "restore", source, "--name", node.name, "--data-dir", node.data_dir,
+                "--initial-cluster-token", "restored", "--initial-advertise-peer-urls", node.peer_url)
+        node.binary = old
+        assert values(node.start().wait_ready()) == written
+        node.kill()
+
+    cluster.start()
+    with Workload(cluster, 1, prefix=b"down") as workload:
+        for node in cluster.nodes:
+            del node.own_flags["hold-upgrades"]
+        restart_each(cluster.nodes, old, workload, rng)
+    workload.check_cluster(cluster, rng)
+    assert values(cluster.leader()).items() >= written.items()
+
+
+@pytest.mark.deadline(1500)
+def test_a_held_upgrade_is_finalized_only_when_all_members_run_the_new_version(make_cluster):
+    cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000)
+    first, second, third = cluster.nodes
+
+    def restart(node, binary):
+        node.stop()
+        node.binary, node.own_flags = binary, {} if binary else {"hold-upgrades": "true"}
+        node.start().wait_ready()
+
+    for node in cluster.nodes:
+        node.binary = raftkvd_of(BEFORE_SLICES)
+    cluster.start()
+    wait_until(lambda: all(member.name for member in first.client.members().members), "all have published")
+    for node in (first, second):
+        restart(node, None)
+    # Members of both versions still ask each other.
+    for node in (first, third):
+        wait_until(lambda: b"all members answer" in run_raftkvctl([node], "doctor").stdout, f"{node} hears all", 30)
+    wait_until(lambda: b"n3 last ran an older version" in run_raftkvctl([first], "upgrade", "finalize").stderr,
+               "n3 stands in the way", 30)
+    restart(third, None)
+    wait_until(lambda: third.metric("raftkv_upgrade_held") == 1, "n3 holds the upgrade")
+    wait_for_level_at_all(cluster, 7)
+    wait_until(lambda: run_raftkvctl([second], "upgrade", "finalize").returncode == 0, "it is finalized", 60)
+    raftkvctl(cluster.nodes, "quota", "set", "a/", "--keys=5", "--command-timeout=30s")
+
+    # The flag stays on, and holds nothing until the next upgrade.
+    cluster.kill()
+    cluster.start()
+    raftkvctl(cluster.nodes, "quota", "remove", "a/", "--command-timeout=30s")
+    wait_for_level_at_all(cluster, LEVEL)
+    assert [node.metric("raftkv_upgrade_held") for node in cluster.nodes] == [0, 0, 0]
+
+
+@pytest.mark.deadline(1500)
+def test_a_member_that_is_healed_during_a_hold_gets_the_older_format(make_cluster):
+    cluster = make_cluster(3)
+    for node in cluster.nodes:
+        node.binary = raftkvd_of(BEFORE_RAISES)
+    cluster.start().leader().client.put(b"large", b"v" * 100_000)
+    upgrade_and_hold(cluster, random.Random(2))
+    wipe_and_heal(cluster.nodes[2])
+    cluster.leader().client.put(b"larger", b"v" * 200_000)
+    cluster.wait_converged()
+    cluster.stop()
+    for node in cluster.nodes:
+        node.binary, node.own_flags = raftkvd_of(BEFORE_RAISES), {}
+    assert len(cluster.start().nodes[2].client.get(b"larger")) == 200_000
 
 
 BEFORE_HISTORIES = "ffaae1e4e7ed"

@@ -11,6 +11,7 @@ from harness.dump import dumped
 from harness.gateway import ask, get
 from harness.lease import Leases, claim
 from harness.page import Page
+from harness.sites import divide
 from harness.slow_disk import SlowDisk
 from harness.tools import member_by_url, raftkvctl
 from harness.wait import wait_until
@@ -59,6 +60,18 @@ def test_the_page_shows_the_use_of_quotas(page, node):
     for width in (360, 780, 1280):
         page.emulate(width=width)
         assert page.cut_off() == []
+
+
+def test_the_page_shows_the_sites_and_the_lag_of_the_standby(page, make_cluster):
+    east, (standby,) = divide(make_cluster(3, heartbeat_ms=100, election_ms=1500).start(), voters=2)
+    page.open(east[0])
+    page.shows("Site east is active.")
+    page.shows("behind, with 1 of 1 members ready")
+    for width in (360, 780, 1280):
+        page.emulate(width=width)
+        assert page.cut_off() == []
+    standby.kill()
+    page.shows("Site west is a standby: the leader hears none of its members.", ".site.problem")
 
 
 def test_the_page_tells_who_does_what(page, make_cluster):
