@@ -3,7 +3,6 @@
 import concurrent.futures
 import dataclasses
 import os
-import pathlib
 import subprocess
 import time
 from collections.abc import Callable
@@ -15,6 +14,7 @@ from harness.client import attempt
 from harness.cluster import Node, spawn
 from harness.slow_disk import KINDS, SlowDisk
 from harness.tools import run_raftkvctl
+from outages import sites
 from outages.trial import Figures, Trial
 
 MB = 1_000_000
@@ -110,17 +110,11 @@ def count_keys(node: Node, prefix: bytes) -> int:
     return answer.count if answer else 0
 
 
-def keep_in_memory(trial: Trial, folder: pathlib.Path) -> None:
-    folder.mkdir(exist_ok=True)
-    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", folder], check=True)
-    trial.cluster.before_close.append(partial(subprocess.run, ["umount", "--lazy", folder]))
-
-
 def carry(cargo: str, megabytes: int, mbit_per_s: float | None, round_trip_s: float, trial: Trial) -> None:
     """Measures how fast values of 1 MB cross the link to one member, or from it."""
     cluster, value = trial.cluster, os.urandom(MB)
     if not mbit_per_s:  # One disk for all members would be slower than the link.
-        keep_in_memory(trial, cluster.dir)
+        trial.keep_in_memory(cluster.dir)
     # With small packets, the program that delays them would limit the faster links.
     network = trial.network(mtu=max(1500, int(1000 * mbit_per_s)) if mbit_per_s else 32000)
     pool = concurrent.futures.ThreadPoolExecutor(24)
@@ -170,7 +164,7 @@ def join_under_writes(trial: Trial) -> None:
     trial.keys *= 10  # so that many writes pile up during the snapshot
     trial.start()
     leader, new = trial.cluster.leader(), trial.cluster.prepare_node("n4")
-    keep_in_memory(trial, new.data_dir)  # A real member would not fill the queue of the others' disk.
+    trial.keep_in_memory(new.data_dir)  # A real member would not fill the queue of the others' disk.
     trial.add_learner(new, new.peer_url)
     with lab.Bench([leader], "put", rate=3000, keys=trial.keys, value_bytes=1000, seconds=3600, failures_ok=True):
         with trial.load(rate=25):
@@ -253,6 +247,13 @@ SITUATIONS = {
                                RATE, alone=True),
     "new-member": Situation("a member joins under writes", join_under_writes, UNHARMED | {
         "no put over 50 ms after the snapshot": lambda ours, _: ours["after_snapshot"] <= 0.05}, alone=True),
+    "site-standby": Situation("a standby, 50 ms away", sites.cost_of_standby, {
+        "adds at most 10% to a put": lambda ours, _: ours["standby_cost"] <= 1.1}, alone=True),
+    "site-switch": Situation("a switch of sites, and back", sites.switch_sites, UNHARMED | {
+        "writes pause for under 1 s": lambda ours, _: ours["pause"] < 1,
+        "watches go on": lambda ours, _: ours["watches_ended"] == 0}, alone=True),
+    "site-lost": Situation("the active site is lost", sites.lose_site, {
+        "writes within 5 s of the command": lambda ours, _: ours["takeover"] <= 5}, alone=True),
     "busy-processor": Situation("eight busy programs on the processor", add_users_beside_busy_programs, {
         "within twice etcd's time": lambda ours, etcd: ours["two_users"] <= 2 * etcd["two_users"]}, alone=True),
 }

@@ -18,6 +18,9 @@ TABLES = {
         "watch_ends": "watch ends after, s", "refuses": "refuses after, s", "sick_slowest": "slowest call, s",
         "sick_errors": "errors", "sick_renewal": "slowest renewal, s", "sick_lost_leases": "lost leases"},
     "Links": {"tcp_rate": "plain TCP, MB/s", "rate": "values, MB/s", "of_tcp": "share of TCP's rate"},
+    "Two sites": {
+        "put_alone": "median put, ms", "put_with_standby": "with a standby, ms", "standby_cost": "ratio",
+        "takeover": "writes after the command, s", "site_whole": "all of the site votes after, s"},
     "Other figures": {
         "elections": "elections", "login_ends": "a login fails after, s",
         "after_snapshot": "slowest put after the snapshot, s", "two_users": "adding two users, s"},

@@ -1,8 +1,11 @@
 """One cluster in one situation: its set-up, its load, and the figures that result."""
 
 import contextlib
+import functools
 import itertools
 import math
+import pathlib
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -51,6 +54,11 @@ class Trial:
         if fill:
             lab.load([self.cluster.leader()], self.keys, VALUE_BYTES, clients=2)
             self.cluster.wait_converged()
+
+    def keep_in_memory(self, folder: pathlib.Path) -> None:
+        folder.mkdir(exist_ok=True)
+        subprocess.run(["mount", "-t", "tmpfs", "tmpfs", folder], check=True)
+        self.cluster.before_close.append(functools.partial(subprocess.run, ["umount", "--lazy", folder]))
 
     def keep_log_short(self) -> None:
         """Call it before start(). Then a member that add_learner() adds needs a snapshot."""
