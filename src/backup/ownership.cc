@@ -107,7 +107,9 @@ Site::Site(const Membership& members, NodeId self, const std::vector<std::string
     }
     for (const std::string& url : info->second.peer_urls) {
       recorded.insert(AddressOf(url));
-      if (id != self && members.IsVoter(id)) addresses.insert(AddressOf(url));
+      // A standby goes on with the cluster's backup when it takes over.
+      const bool may_lead = members.IsVoter(id) || !info->second.site.empty();
+      if (id != self && may_lead) addresses.insert(AddressOf(url));
     }
   }
   has_moved = !recorded.empty() && !Overlap(recorded, addresses);

@@ -1,13 +1,20 @@
 #include "datadir/member_roles.h"
 
 #include <algorithm>
+#include <sstream>
 #include <utility>
 
+#include "datadir/marker_files.h"
+#include "datadir/open.h"
 #include "store/records/command.h"
 #include "wal/log_store.h"
 
 namespace raftkv::datadir {
 namespace {
+
+// It is in the database's folder, so that it moves with the database. Version 0.4.0 would report an
+// unknown record in raft_meta as damage.
+constexpr char kRestoredLevelFile[] = "restored-level";
 
 bool VotedOrReturnsAsVoter(const Membership& members, NodeId id) {
   return members.Contains(id) ? members.IsMeantToVote(id) : !members.InfoOf(id).returns_as_learner;
@@ -69,16 +76,18 @@ Membership RestoredMembership(const std::vector<RestoredMember>& members, const 
   const bool keeps_roles = former.HasPlacements() ||
                            LowestPublishedLevel(former, published) >= store::kFeatureLevelOfSites;
   Membership restored;
+  bool has_former_voter = false;
   for (const RestoredMember& member : members) {
     const NodeId before = keeps_roles ? FindPredecessor(member, former, published) : NodeId();
     const MemberInfo& info = former.InfoOf(before);
     restored.info[member.id] = {member.peer_urls, /*promote=*/false, info.site,
                                 info.leader_priority};
     (VotedOrReturnsAsVoter(former, before) ? restored.voters : restored.learners).insert(member.id);
+    has_former_voter = has_former_voter || (!before.none() && restored.voters.contains(member.id));
   }
-  if (restored.voters.empty() && !restored.learners.empty()) {
-    // Only a standby is restored, so it becomes active.
-    restored.voters = restored.MembersAt(restored.InfoOf(*restored.learners.begin()).site);
+  if (!has_former_voter && restored.voters.size() < restored.learners.size()) {
+    // A standby is restored, perhaps with a new machine that must not be the only voter.
+    restored.voters.merge(restored.MembersAt(restored.InfoOf(*restored.learners.begin()).site));
     std::erase_if(restored.learners,
                   [&restored](NodeId id) { return restored.voters.contains(id); });
   }
@@ -94,6 +103,21 @@ void SetRestoredMembers(std::vector<RestoredMember> members, store::RestoreOptio
     return wal::LogStore::BootstrapRecords(RestoredMembership(members, former, published), start,
                                            {start.term, NodeId(), start.index});
   };
+  options->on_made = [](const store::EngineOptions& engine, const Membership& former,
+                        std::span<const etcdserverpb::Member> published) {
+    // A restore always begins a history.
+    const uint32_t level =
+        std::max(LowestPublishedLevel(former, published), store::kFeatureLevelOfHistories);
+    if (level == store::kFeatureLevel) return Status::Ok();
+    return WriteMarker(engine.path, kRestoredLevelFile, std::to_string(level) + "\n", engine.env);
+  };
+}
+
+uint32_t ReadRestoredLevel(const std::string& data_dir, rocksdb::Env* env) {
+  uint32_t level = 0;
+  std::istringstream(ReadMarker(DatabasePath(data_dir), kRestoredLevelFile, env).value_or("")) >>
+      level;
+  return level == 0 ? store::kFeatureLevel : std::min(level, store::kFeatureLevel);
 }
 
 }  // namespace raftkv::datadir

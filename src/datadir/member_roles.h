@@ -44,4 +44,7 @@ Membership RestoredMembership(const std::vector<RestoredMember>& members, const 
 // Makes `options` restore a cluster with that configuration.
 void SetRestoredMembers(std::vector<RestoredMember> members, store::RestoreOptions* options);
 
+// Returns the feature level of the cluster that the directory was restored from, or this version's.
+uint32_t ReadRestoredLevel(const std::string& data_dir, rocksdb::Env* env);
+
 }  // namespace raftkv::datadir

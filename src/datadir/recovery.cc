@@ -9,6 +9,7 @@
 #include "datadir/history_record.h"
 #include "datadir/marker_files.h"
 #include "datadir/markers.h"
+#include "datadir/member_roles.h"
 #include "store/records/command.h"
 #include "store/tables/member_reader.h"
 
@@ -88,6 +89,7 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
   recovered.summary.ForgetLeaseCommandsTo(recovered.kv_store->applied().position.index);
   RAFTKV_RETURN_IF_ERROR(RecoverHistory(engine, options, attributes, &recovered));
   AddIdHolders(recovered.published, &recovered.history);
+  recovered.restored_level = ReadRestoredLevel(options.data_dir, options.env);
   return recovered;
 }
 

@@ -37,6 +37,7 @@ struct Recovered {
   bool has_learned_history = false;  // it is not in raft_meta yet, so BeginRun stores it
   // What members have published, in the applied state and then in the committed log.
   std::vector<etcdserverpb::Member> published;
+  uint32_t restored_level = 0;  // see ReadRestoredLevel
   FormerClusters former;
   // The fence is of a former cluster. Its promises were made to that one, so BeginRun replaces it.
   bool has_former_fence = false;

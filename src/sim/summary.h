@@ -30,10 +30,11 @@ enum class Event : uint8_t {
   kTakeover,
   kNomination
 };
-inline constexpr std::array kEventNames{"missing-volumes",   "old-copy",      "swapped-volumes",
-                                        "mistaken-recovery", "lost-majority", "damage",
-                                        "crash-in-start",    "set-aside",     "member-heal",
-                                        "repaired-unaided",  "total-loss",    "restored", "site-switch", "crash-in-switch", "takeover", "nomination"};
+inline constexpr std::array kEventNames{
+    "missing-volumes", "old-copy",         "swapped-volumes", "mistaken-recovery",
+    "lost-majority",   "damage",           "crash-in-start",  "set-aside",
+    "member-heal",     "repaired-unaided", "total-loss",      "restored",
+    "site-switch",     "crash-in-switch",  "takeover",        "nomination"};
 
 // Lists what the members' own jobs do.
 enum class Job : uint8_t {

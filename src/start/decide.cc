@@ -167,6 +167,28 @@ std::optional<Decision> RefuseIfRunning(const Facts& facts) {
   return std::nullopt;
 }
 
+// The members of a lost site come back together, and have a majority among themselves. They must hear of
+// a takeover before they can elect a leader and take writes.
+std::optional<Decision> LookForTakeover(const Facts& facts) {
+  const Standing& own = facts.directory.standing;
+  const Membership& members = facts.directory.membership;
+  if (members.InfoOf(own.member).site.empty() || !members.IsVoter(own.member) ||
+      members.All().size() == 1) {
+    return std::nullopt;
+  }
+  if (!facts.peers) return Decision{Action::kAskPeers};
+  // A recovered node at another address may be a copy that someone is trying out.
+  const Urls known = UrlsOfOthers(members, own.member, facts.flags);
+  for (const Peer& peer : *facts.peers) {
+    if (!peer.standing || std::ranges::count(known, peer.url) == 0) continue;
+    const auto recovery = FindRecoveryWithout(own, *peer.standing, /*was_told=*/false);
+    if (recovery && !WentOnAfter(*recovery, peer, own, *facts.peers, facts.now_ms))
+      return Decision{Action::kNoteLeftOut,
+                      peer.standing->name + " has gone on without this member"};
+  }
+  return std::nullopt;
+}
+
 // A survivor can catch up from the backup of its own history, but not from that of a later one.
 Status CheckIsNotSuperseded(const DirectoryFacts& directory,
                             const std::optional<backup::NewerBackup>& newer) {
@@ -206,7 +228,7 @@ Decision DecideRecovery(const Facts& facts) {
 }  // namespace
 
 std::string_view ActionName(Action action) {
-  constexpr std::array<std::string_view, 18> kNames = {"ask-peers",
+  constexpr std::array<std::string_view, 19> kNames = {"ask-peers",
                                                        "ask-own-address",
                                                        "list-backups",
                                                        "find-backup",
@@ -217,6 +239,7 @@ std::string_view ActionName(Action action) {
                                                        "heal",
                                                        "force",
                                                        "decline-recovery",
+                                                       "note-left-out",
                                                        "convert",
                                                        "set-aside",
                                                        "offer",
@@ -269,6 +292,7 @@ Decision Decide(const Facts& facts) {
     return DecideRejoin(facts, directory.fault);
   }
   if (std::optional<Decision> refusal = RefuseIfRunning(facts)) return *refusal;
+  if (std::optional<Decision> look = LookForTakeover(facts)) return *look;
   return {Action::kOpen,
           "the directory holds member " + own.name + " of " + DescribeHistory(own.history) +
               (FlagsDiffer(flags, own) ? "; its ids and members outrank those in the flags" : "")};

@@ -25,6 +25,7 @@ enum class Action : uint8_t {
   kHeal,             // ask a cluster's leader to add such a member
   kForce,            // make a cluster of this member alone, with a new history
   kDeclineRecovery,  // answer `raftkvctl recover` with a refusal, and decide again
+  kNoteLeftOut,      // another site has taken over without this member
   kConvert,          // etcd's files
   kSetAside,         // the data, because the backup is newer
   kOffer,            // tell the other empty members what this one would begin with

@@ -96,6 +96,10 @@ StatusOr<bool> Starter::CarryOut() {
       return CatchUpFromBackup() ? true : go_on(Force());
     case Action::kDeclineRecovery:
       return go_on(DeclineRecovery({decision_.code, decision_.why}));
+    case Action::kNoteLeftOut:
+      CloseDirectory();
+      return go_on(datadir::WriteMarker(facts_.flags.data_dir, datadir::kRemovedMarker,
+                                        std::string(datadir::kLeftOutNote) + "\n", env_));
     case Action::kConvert:
       CloseDirectory();
       return go_on(host_->ConvertEtcdData());
@@ -216,6 +220,8 @@ Status Starter::AskPeers() {
   if (data_ && (directory.recover_request || flags.forces_new_cluster)) {
     AddClientUrls(directory.membership, data_->recovered.published, &questions);
     questions.is_urgent = directory.recover_request && directory.recover_request->is_takeover;
+    // The others then refuse to take over as well, while this member can't respond.
+    if (questions.is_urgent && questions.own) questions.own->nominee = directory.standing.member;
   }
   RAFTKV_ASSIGN_OR_RETURN(std::vector<Peer> peers, world_->Ask(questions));
   for (Peer& peer : peers) {

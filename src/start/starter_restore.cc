@@ -17,6 +17,7 @@ namespace {
 
 // Describes the database beside it, and exists only while that is whole.
 constexpr char kPreparedMarker[] = "prepared";
+constexpr int64_t kPeersFreshMs = 2000;
 
 std::string RestoreFolder(const Flags& flags) {
   return flags.data_dir + "/" + datadir::kRestoringFolder;
@@ -167,7 +168,10 @@ void Starter::CompareBackup() {
                            own.outline,
                            own.last.index,
                            own.last_write.index};
+  const int64_t began_ms = world_->SteadyMs();
   const StatusOr<std::vector<backup::Series>> all = host_->ReadBackupEnds(own.history.cluster);
+  // While a backup does not respond, a majority may come back, or another member may take over.
+  if (world_->SteadyMs() - began_ms > kPeersFreshMs) facts_.peers.reset();
   if (!all.ok()) {
     facts_.newer_backup.emplace(all.status());
     return;

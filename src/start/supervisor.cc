@@ -34,12 +34,6 @@ bool LogIfFailed(const Status& status) {
   return status.ok();
 }
 
-bool HasSite(const Started& started) {
-  const wal::RecoveredLog& log = started.data.recovered.log;
-  const Membership& members = log.configs.empty() ? log.membership : log.configs.back().membership;
-  return !members.InfoOf(started.standing.member).site.empty();
-}
-
 }  // namespace
 
 Supervisor::Supervisor(const Started& started, RunningMember* member, Surroundings* world,
@@ -56,7 +50,7 @@ Supervisor::Supervisor(const Started& started, RunningMember* member, Surroundin
       takeover_(flags_, member, world, env),
       note_(started.note),
       // A lost member should hear of a recovery before it elects a leader with other lost ones.
-      must_look_(flags_.heals || HasSite(started)),
+      must_look_(flags_.heals),
       own_(started.standing) {
   own_.name = flags_.name;
   if (recovered_.fence) own_.run = recovered_.fence->run();

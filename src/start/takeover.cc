@@ -72,7 +72,18 @@ StatusOr<TakeoverPlan> PlanTakeover(const Standing& own, const Membership& membe
   }
   Urls silent;
   for (const NodeId id : unheard) AddUrls(members.InfoOf(id).peer_urls, {}, &silent);
-  return TakeoverPlan{*nominee, DescribeTakeover(site, *nominee, silent, has_backup)};
+  return TakeoverPlan{*nominee, silent, DescribeTakeover(site, *nominee, silent, has_backup)};
+}
+
+Status CheckIsAsShown(const TakeoverPlan& shown, const TakeoverPlan& now) {
+  const auto was_silent = [&shown](const std::string& url) {
+    return std::ranges::count(shown.silent, url) > 0;
+  };
+  if (now.nominee.member == shown.nominee.member && std::ranges::all_of(now.silent, was_silent))
+    return Status::Ok();
+  return {Code::kFailedPrecondition,
+          "other members respond than when the plan was shown, so nothing was changed. Make sure "
+          "that nobody else is running a takeover, and run the command again"};
 }
 
 Takeover::Takeover(const Flags& flags, RunningMember* member, Surroundings* world,
@@ -89,6 +100,10 @@ bool Takeover::is_due() const {
 NodeId Takeover::OnAsked(const Standing& own, const Standing& asker) {
   if (asker.nominee.none() || HoldsOtherHistory(own, asker)) return {};
   if (asker.nominee == own.member) nominated_by_ = asker.member.value();
+  if (asker.nominee == asker.member) {
+    rival_heard_ms_ = world_->SteadyMs();
+    rival_ = asker.member.value();
+  }
   // It is told only once, so that a nominee whose start refuses the takeover does not try for ever.
   uint64_t expected = asker.member.value();
   const bool is_claimed =
@@ -107,9 +122,9 @@ bool Takeover::Step(const MemberView& view, Questions everybody) {
   }
   const auto step = datadir::TakeTakeoverRequest(flags_.data_dir, env_);
   if (!step) return false;
-  const bool is_plan_fresh = plan_ && *step == datadir::TakeoverStep::kCarryOut &&
-                             world_->SteadyMs() - planned_ms_ < kPlanLifeMs;
-  const StatusOr<TakeoverPlan> plan = is_plan_fresh ? *plan_ : MakePlan(view, std::move(everybody));
+  const StatusOr<TakeoverPlan> plan = *step == datadir::TakeoverStep::kPlan
+                                          ? MakePlan(view, std::move(everybody))
+                                          : RenewPlan(view, std::move(everybody));
   plan_.reset();
   if (!plan.ok()) {
     LogEvent(EventKind::kRepair, LogLevel::kWarning, "raftkvctl site take-over was refused: {}",
@@ -139,8 +154,27 @@ StatusOr<TakeoverPlan> Takeover::MakePlan(const MemberView& view, Questions ever
                   "the cluster works, so this would make a second one. To move the votes without "
                   "losing a write, use raftkvctl site switch");
   }
+  // A member that is taking over responds to nobody until it has restarted.
+  const NodeId rival(rival_);
+  const auto is_rival = [rival](const Peer& peer) {
+    return peer.standing && peer.standing->member == rival;
+  };
+  if (!rival.none() && world_->SteadyMs() - rival_heard_ms_ < kNomineePatienceMs &&
+      std::ranges::none_of(peers, is_rival)) {
+    return Status(Code::kFailedPrecondition,
+                  "the member at " + Join(view.membership.InfoOf(rival).peer_urls, ",") +
+                      " has just begun to take over. If it has failed, stop it, and try again in "
+                      "a minute");
+  }
   return PlanTakeover(everybody.own.value_or(Standing()), view.membership, peers,
                       flags_.has_backup);
+}
+
+StatusOr<TakeoverPlan> Takeover::RenewPlan(const MemberView& view, Questions everybody) {
+  if (plan_ && world_->SteadyMs() - planned_ms_ < kPlanLifeMs) return *plan_;
+  RAFTKV_ASSIGN_OR_RETURN(TakeoverPlan plan, MakePlan(view, std::move(everybody)));
+  if (plan_) RAFTKV_RETURN_IF_ERROR(CheckIsAsShown(*plan_, plan));
+  return plan;
 }
 
 bool Takeover::ConfirmNomination(const MemberView& view, Standing own, NodeId nominator) {

@@ -17,6 +17,7 @@ namespace raftkv::start {
 
 struct TakeoverPlan {
   Standing nominee;
+  Urls silent;              // members of the site that don't respond
   std::string description;  // in lines of text: who takes over, and what may be lost
 };
 
@@ -24,6 +25,9 @@ struct TakeoverPlan {
 // clusters. Fails as CheckMayGoOnAlone does, and for a member without a site.
 StatusOr<TakeoverPlan> PlanTakeover(const Standing& own, const Membership& members,
                                     std::span<const Peer> peers, bool has_backup);
+
+// Fails if `now` would do more than the operator has confirmed by `shown`.
+Status CheckIsAsShown(const TakeoverPlan& shown, const TakeoverPlan& now);
 
 class Takeover {
  public:
@@ -48,6 +52,7 @@ class Takeover {
   };
 
   StatusOr<TakeoverPlan> MakePlan(const MemberView& view, Questions everybody);
+  StatusOr<TakeoverPlan> RenewPlan(const MemberView& view, Questions everybody);
   bool ConfirmNomination(const MemberView& view, Standing own, NodeId nominator);
   void FollowNominee(const MemberView& view, Standing own, const Nomination& nomination);
   bool RequestRecovery();
@@ -63,6 +68,9 @@ class Takeover {
   std::optional<Nomination> nomination_;
   std::atomic<uint64_t> unclaimed_nominee_{0};  // is cleared when that member calls back
   std::atomic<uint64_t> nominated_by_{0};
+  // The last other member that has said that it is taking over, and when it did so.
+  std::atomic<uint64_t> rival_{0};
+  std::atomic<int64_t> rival_heard_ms_{0};
 };
 
 }  // namespace raftkv::start

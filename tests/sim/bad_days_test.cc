@@ -44,9 +44,10 @@ TEST(SimBadDaysTest, SitesAreSwitchedAndLost) {
 }
 
 TEST(SimBadDaysTest, SitesAreSwitchedAndLostAmidOtherFaults) {
-  const PlanLimits limits{.with = {Fault::kPowerLoss, Fault::kPartition, Fault::kMessageLoss, Fault::kTransfer},
-                          .is_bad_day = true,
-                          .has_sites = true};
+  const PlanLimits limits{
+      .with = {Fault::kPowerLoss, Fault::kPartition, Fault::kMessageLoss, Fault::kTransfer},
+      .is_bad_day = true,
+      .has_sites = true};
   RunSummary all;
   for (uint64_t seed = 1; seed <= 5; ++seed) all.Add(ExpectBadDayToPass(seed, limits));
   EXPECT_GT(all.bad_days[static_cast<size_t>(Event::kSiteSwitch)], 0u);

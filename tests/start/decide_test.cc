@@ -193,6 +193,21 @@ TEST(Decide, FollowsTheTable) {
   }
 }
 
+TEST(Decide, AVoterWithASiteLooksForATakeoverBeforeItRuns) {
+  const auto at_site = [](Facts facts) {
+    facts.directory.membership.info[NodeId(1)].site = "east";
+    return facts;
+  };
+  Facts facts = at_site(Make("sound", "", "recovered"));
+  EXPECT_EQ(Decided(facts), "note-left-out");
+  facts.directory.standing.worked_ms = kRecoveredMs + 5000;
+  EXPECT_EQ(Decided(facts), "open");
+  facts.peers.reset();
+  EXPECT_EQ(Decided(facts), "ask-peers");
+  for (const char* others : {"silent", "ours", "twin"})
+    EXPECT_EQ(Decided(at_site(Make("sound", "", others))), "open") << others;
+}
+
 void CheckRules(const std::string& directory, const std::string& flags, const std::string& second,
                 const std::string& third) {
   Facts facts = Make(directory, flags, second);

@@ -32,7 +32,8 @@ class TakeoverPlanTest : public ::testing::Test {
     for (const auto& [other, peer] : running_) {
       if (other != id) others.push_back(peer);
     }
-    return PlanTakeover(running_.at(id).standing.value_or(Standing()), members_, others, /*has_backup=*/false);
+    return PlanTakeover(running_.at(id).standing.value_or(Standing()), members_, others,
+                        /*has_backup=*/false);
   }
 
   Membership members_;
@@ -51,6 +52,18 @@ TEST_F(TakeoverPlanTest, ASilentStandbyIsNamed) {
   Runs(4, 20);
   Runs(5, 20);
   EXPECT_THAT(PlanAt(4)->description, HasSubstr("may have newer writes: u6\n"));
+}
+
+TEST_F(TakeoverPlanTest, OnlyThePlanThatWasShownIsCarriedOut) {
+  Runs(4, 20);
+  Runs(5, 30);
+  const TakeoverPlan shown = PlanAt(4).value();
+  Runs(6, 20);
+  const TakeoverPlan with_all = PlanAt(4).value();
+  EXPECT_TRUE(CheckIsAsShown(shown, with_all).ok());
+  EXPECT_FALSE(CheckIsAsShown(with_all, shown).ok());
+  running_.erase(5);
+  EXPECT_FALSE(CheckIsAsShown(shown, PlanAt(4).value()).ok());
 }
 
 TEST_F(TakeoverPlanTest, ItRefusesWhileTheActiveSiteWorksOrHasNewerWrites) {

@@ -326,9 +326,9 @@ TEST_F(LogStoreTest, AConfigurationThatIsMalformedOrNewerIsRefused) {
   entry.kind = EntryKind::kConfig;
   PutRaw(LogKey(Index(5)), EncodeEntry(entry));
   ExpectRefused("log entry 5 holds a configuration that is malformed");
-  entry.payload = std::make_shared<const std::string>("\x03");
+  entry.payload = std::make_shared<const std::string>("\x04");
   PutRaw(LogKey(Index(5)), EncodeEntry(entry));
-  ExpectRefused("log entry 5: a membership has format version 3", Code::kFailedPrecondition);
+  ExpectRefused("log entry 5: a membership has format version 4", Code::kFailedPrecondition);
 }
 
 // Indexes of what lies in raft_log, whether or not it belongs to the log.

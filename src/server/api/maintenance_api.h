@@ -100,6 +100,7 @@ class MaintenanceApi {
 
   // Returns whether this member votes, which a learner does not.
   bool Votes() const { return parts_.raft_loop->votes(); }
+  bool ServesClients() const { return parts_.raft_loop->serves_clients(); }
 
   // Returns the answer to Status. May wait for the disk, unless that is known to hang.
   etcdserverpb::StatusResponse NodeStatus(int client_minor = 0) const;

@@ -64,7 +64,10 @@ std::vector<HealthCheck> ReadyChecks(NodeApi* api) {
           {"linearizable_read", [api] { return CheckReadyAndNotSlow(api); }},
           {"non_learner", [api] {
              if (api->maintenance().Votes()) return Status::Ok();
-             return Status(Code::kUnavailable, "this member is a learner, which has no vote");
+             return Status(Code::kUnavailable,
+                           api->maintenance().ServesClients()
+                               ? "this member is a standby, which has no vote"
+                               : "this member is a learner, which serves no clients");
            }}};
 }
 

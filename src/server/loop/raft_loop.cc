@@ -262,8 +262,10 @@ void RaftLoop::ChangeMembers(ConfigChange change, ConfigDone done) {
   if (!Post(std::move(mail))) std::get<MembersRequest>(mail).done(ErrStopped());
 }
 
-void RaftLoop::TransferLeadership(NodeId target, std::function<void(Status)> done) {
-  Mail mail(LeadershipTransfer{target, std::move(done), Clock::now() + options_.transfer_timeout});
+void RaftLoop::TransferLeadership(NodeId target, std::function<void(Status)> done,
+                                  bool outranks_preference) {
+  Mail mail(LeadershipTransfer{target, std::move(done), Clock::now() + options_.transfer_timeout,
+                               outranks_preference});
   if (!Post(std::move(mail))) std::get<LeadershipTransfer>(mail).done(ErrStopped());
 }
 

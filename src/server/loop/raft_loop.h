@@ -122,7 +122,8 @@ class RaftLoop final : private ReplicaIo {
   // `done` on the raft thread: with OK once another node leads (the target, if one was named), with
   // ErrNotLeader if this node does not lead, or with an error if it took longer than an election
   // should.
-  void TransferLeadership(NodeId target, std::function<void(Status)> done);
+  void TransferLeadership(NodeId target, std::function<void(Status)> done,
+                          bool outranks_preference = true);
   void FollowPreferenceAgain() { Post(PreferenceStated{}); }  // as in Replica
 
   // Changes the membership. `change` runs on the raft thread and computes the new configuration

@@ -76,7 +76,8 @@ Status MemberClient::Ask(const etcdserverpb::Member& member, const MemberCall& c
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
     const std::string client_url = ClientUrlOf(member);
     if (asked != nullptr && !client_url.empty()) *asked = client_url;
-    if (has_client_tls && !request.token().empty() && client_url.starts_with("http:")) {
+    if (call.is_survey && has_client_tls && !request.token().empty() &&
+        client_url.starts_with("http:")) {
       return {Code::kFailedPrecondition,
               "it was not asked, because it has no https:// client URL to protect your login"};
     }

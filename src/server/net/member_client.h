@@ -30,6 +30,8 @@ struct MemberCall {
     return "";
   };
   bool is_repeatable = false;
+  // A survey is not worth sending a login without TLS.
+  bool is_survey = false;
 };
 
 // Makes a call at a client URL, with a new connection. Returns as MemberClient::Ask does.
@@ -43,7 +45,7 @@ struct MemberClient {
   std::function<std::optional<Url>(NodeId)> peer_url_of = [](NodeId) { return std::nullopt; };
   // These two are only for members of 0.4.0 and older, which take such calls at their client URLs.
   Dialer clients = {};
-  bool has_client_tls = false;  // if so, no login is sent to an http:// client URL
+  bool has_client_tls = false;  // if so, surveys send no login to an http:// client URL
 
   // Blocks until `member` has responded or the time is up. That member does not forward the request.
   // Without a response the status is kOutcomeUnknown, because the request may have arrived. Sets `asked`,

@@ -126,7 +126,9 @@ bool RecoveryWatch::ConfirmMajority() {
 }
 
 void RecoveryWatch::TransferLeadership(NodeId to) {
-  member_->raft_loop().TransferLeadership(to, [](const Status& /*tried_again_later*/) {});
+  // Any intact member will do, so it need not keep leading.
+  member_->raft_loop().TransferLeadership(
+      to, [](const Status& /*tried_again_later*/) {}, /*outranks_preference=*/false);
 }
 
 }  // namespace raftkv::server

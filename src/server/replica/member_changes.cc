@@ -25,8 +25,8 @@ ClusterView MemberChanges::View() const {
     if (peer.contact == raft::Contact::kHeard) view.active.insert(peer.id);
     if (peer.contact == raft::Contact::kAwaited) view.awaited.insert(peer.id);
   }
-  for (const NodeId id : view.membership.learners) {
-    if (core_->IsCaughtUp(id)) view.caught_up.insert(id);
+  for (const NodeId id : view.membership.All()) {
+    if (id == core_->id() || core_->IsCaughtUp(id)) view.caught_up.insert(id);
   }
   complete_view_(&view);
   return view;

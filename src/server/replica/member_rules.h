@@ -16,7 +16,7 @@ namespace raftkv::server {
 struct ClusterView {
   Membership membership;        // in force
   std::set<NodeId> active;      // nodes heard from lately, including the leader itself
-  std::set<NodeId> caught_up;   // learners that could vote without holding up commits
+  std::set<NodeId> caught_up;   // members that can vote without holding up commits
   std::set<NodeId> awaited;     // not heard from yet, because this leader is new
   std::set<NodeId> unfit = {};  // sick, or far behind in applying (HealthJudge::IsFit)
   bool allows_sites = true;     // all members have kFeatureLevelOfSites

@@ -132,6 +132,8 @@ struct LeadershipTransfer {
   NodeId target;  // none: the most caught-up member
   std::function<void(Status)> done;
   std::chrono::steady_clock::time_point deadline;
+  // If so, the target keeps leading even if another member is preferred.
+  bool outranks_preference = true;
 };
 
 // Drives the Raft core and answers requests. Not thread-safe. Inputs take effect in the next call
@@ -327,7 +329,7 @@ class Replica {
   // In replica_sites.cc.
   void CompleteView(ClusterView* view) const;
   void FollowPreference();
-  void AskToLead(NodeId target);
+  void AskToLead(const LeadershipTransfer& transfer);
   void MeasureStandbys();
 
   // In replica_members.cc: rare events.

@@ -53,7 +53,7 @@ void Replica::TransferLeadership(LeadershipTransfer transfer) {
     transfer.done(ErrNotLeader());
     return;
   }
-  if (core_->membership().IsVoter(transfer.target)) AskToLead(transfer.target);
+  AskToLead(transfer);
   if (transfer.target == core_->id()) {
     transfer.done(Status::Ok());
     return;

@@ -11,8 +11,8 @@ namespace raftkv::server {
 
 void Replica::CompleteView(ClusterView* view) const {
   view->allows_sites = io_->feature_level() >= store::kFeatureLevelOfSites;
-  for (const NodeId id : view->membership.learners) {
-    if (!judge_.IsFit(id)) view->unfit.insert(id);
+  for (const NodeId id : view->membership.All()) {
+    if (id != core_->id() && !judge_.IsFit(id)) view->unfit.insert(id);
   }
 }
 
@@ -20,7 +20,7 @@ void Replica::FollowPreference() {
   const Membership& members = core_->membership();
   preference_.Tick(members, core_->leader(), [this](NodeId id) { return judge_.IsFit(id); });
   if (core_->role() != raft::Role::kLeader) return;
-  for (const LeadershipTransfer& transfer : transfers_) AskToLead(transfer.target);
+  for (const LeadershipTransfer& transfer : transfers_) AskToLead(transfer);
   if (!core_->transfer_target().none() || !member_changes_.idle() || LeadsOnHold()) return;
   const NodeId successor =
       preference_.TakeSuccessor(members, [this](NodeId id) { return core_->IsCaughtUp(id); });
@@ -30,8 +30,10 @@ void Replica::FollowPreference() {
 }
 
 // The note takes the same link as the message that starts the election, so it arrives first.
-void Replica::AskToLead(NodeId target) {
-  if (target.none() || !core_->membership().HasPlacements()) return;
+void Replica::AskToLead(const LeadershipTransfer& transfer) {
+  const NodeId target = transfer.target;
+  const Membership& members = core_->membership();
+  if (!transfer.outranks_preference || !members.IsVoter(target) || !members.HasPlacements()) return;
   if (target == core_->id()) return preference_.OnAskedToLead();
   HealthNote note = judge_.LastNoteTo(target);
   note.asks_to_lead = true;

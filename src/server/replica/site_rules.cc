@@ -42,7 +42,7 @@ std::string NameInErrors(const SiteSwitch& request, NodeId id) {
 // Returns why a member can't be counted on as a voter now, or "".
 std::string FindObstacle(const ClusterView& view, NodeId id) {
   if (!view.active.contains(id)) return "does not respond";
-  if (view.membership.IsVoter(id) || IsReadyToVote(view, id)) return "";
+  if (IsReadyToVote(view, id)) return "";
   return view.caught_up.contains(id) ? "is unhealthy or still applying entries"
                                      : "has not caught up";
 }
@@ -128,10 +128,11 @@ StatusOr<Membership> SwitchSites(const ClusterView& view, const SiteSwitch& requ
   if (obstacles.empty() || target == now) return target;
   const bool has_majority = 2 * obstacles.size() < chosen.size();
   if (has_majority && request.is_forced) return target;
-  return Status(Code::kFailedPrecondition,
-                "raftkv: the site is not ready, so no vote was moved: " + raftkv::Join(obstacles, ", ") +
-                    (has_majority ? ". To go on with the other members, add --force"
-                                  : ". Without a majority there, the cluster would stop"));
+  return Status(
+      Code::kFailedPrecondition,
+      "raftkv: the site is not ready, so no vote was moved: " + raftkv::Join(obstacles, ", ") +
+          (has_majority ? ". To go on with the other members, add --force"
+                        : ". Without a majority there, the cluster would stop"));
 }
 
 StatusOr<Membership> PreferLeaders(const ClusterView& view,

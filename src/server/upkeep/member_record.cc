@@ -28,7 +28,7 @@ uint32_t CommonFeatureLevel(const Membership* membership, const store::KvStore& 
 void MemberRecord::UpdateFeatureLevel() {
   {
     const MutexLock lock(&level_mutex_);
-    member_->SetFeatureLevel(CommonFeatureLevel(member_->status().membership.get(), *store_));
+    member_->SetFeatureLevel(LevelInUse(member_->status().membership.get()));
   }
   if (!options_.holds_upgrades && !has_finalized_) return;
   const std::vector<etcdserverpb::Member> published = store_->Members();
@@ -65,14 +65,22 @@ void MemberRecord::SetLevels(const std::vector<etcdserverpb::Member>& published,
   uint32_t finalized = has_finalized_ ? store::kFeatureLevel : 0;
   for (const etcdserverpb::Member& member : published)
     finalized = std::max(finalized, member.finalized_level());
-  self->set_finalized_level(std::min(finalized, store::kFeatureLevel));
-  uint32_t level = store::kFeatureLevel;
   if (options_.holds_upgrades) {
+    // The level in use is noted as well, so that an older member that joins can't lower it for good.
     const Membership applied = AppliedMembership();
-    level = std::max(CommonFeatureLevel(&applied, *store_), self->finalized_level());
+    finalized = std::max(finalized, LevelInUse(&applied));
   }
+  self->set_finalized_level(std::min(finalized, store::kFeatureLevel));
+  const uint32_t level = options_.holds_upgrades ? self->finalized_level() : store::kFeatureLevel;
   self->set_feature_level(level);
   if (level < store::kFeatureLevel) self->set_supported_level(store::kFeatureLevel);
+}
+
+// A restore drops what members have published, and must not end a hold by that.
+uint32_t MemberRecord::LevelInUse(const Membership* membership) const {
+  const uint32_t common = CommonFeatureLevel(membership, *store_);
+  if (!options_.holds_upgrades || !store_->Members().empty()) return common;
+  return std::min(common, member_->data().recovered.restored_level);
 }
 
 Membership MemberRecord::AppliedMembership() const {

@@ -57,6 +57,7 @@ class MemberRecord {
   void LearnHistory();
 
  private:
+  uint32_t LevelInUse(const Membership* membership) const;
   Membership AppliedMembership() const;
   etcdserverpb::Member OwnAttributes() const;
   void SetLevels(const std::vector<etcdserverpb::Member>& published,

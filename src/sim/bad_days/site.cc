@@ -78,7 +78,9 @@ bool Site::AwaitWhole(uint64_t patience_us) const {
         leader->cluster()->checker.LastWrite(leader->node.core().applied()) < before)
       return false;
     const Membership& members = leader->node.core().membership();
-    const auto has_its_role = [&members](NodeId id) { return members.IsVoter(id) || members.IsStandby(id); };
+    const auto has_its_role = [&members](NodeId id) {
+      return members.IsVoter(id) || members.IsStandby(id);
+    };
     return !members.IsJoint() && members.All().size() == size() &&
            std::ranges::all_of(members.All(), has_its_role) && members.IsVoter(leader->node.id()) &&
            std::ranges::all_of(*this, [leader](const Host* host) {

@@ -110,15 +110,21 @@ std::string TwoSites::BeginSwitch() {
   if (leader == nullptr) return site;
   // Each holds from one step of the switch on.
   using Step = std::function<bool(const raft::Core&)>;
-  const auto is_demoted = [](const raft::Core& core) { return !core.membership().IsVoter(core.id()); };
+  const auto is_demoted = [](const raft::Core& core) {
+    return !core.membership().IsVoter(core.id());
+  };
   const std::array<Step, 5> steps{
       [](const raft::Core& core) { return core.membership().IsJoint(); },
       [](const raft::Core& core) {
         return core.membership().IsJoint() && core.durable_index() >= core.config_index();
       },
       is_demoted,
-      [&](const raft::Core& core) { return is_demoted(core) && core.commit() >= core.config_index(); },
-      [&](const raft::Core& core) { return is_demoted(core) && core.role() != raft::Role::kLeader; }};
+      [&](const raft::Core& core) {
+        return is_demoted(core) && core.commit() >= core.config_index();
+      },
+      [&](const raft::Core& core) {
+        return is_demoted(core) && core.role() != raft::Role::kLeader;
+      }};
   const Step& has_reached = steps[rng_.Below(steps.size())];
   RequestSwitch(leader, site);
   const uint64_t deadline = world_->now() + kSecond;
@@ -128,12 +134,13 @@ std::string TwoSites::BeginSwitch() {
   }
   if (rng_.Percent(20)) return site;
   world_->Count(Event::kCrashInSwitch);
-  const std::array<std::vector<Host*>, 5> choices{
-      std::vector{leader}, machines_.Draw(1), MachinesAt(site), MachinesAt(OtherSite(site)),
-      machines_.Draw(machines_.size())};
+  const std::array<std::vector<Host*>, 5> choices{std::vector{leader}, machines_.Draw(1),
+                                                  MachinesAt(site), MachinesAt(OtherSite(site)),
+                                                  machines_.Draw(machines_.size())};
   for (Host* host : choices[rng_.Below(choices.size())]) {
     if (host->runs())
-      host->Crash(rng_.Percent(50) ? world_->plan().power_loss() : CrashKind::kProcess, rng_.Below(3 * kSecond));
+      host->Crash(rng_.Percent(50) ? world_->plan().power_loss() : CrashKind::kProcess,
+                  rng_.Below(3 * kSecond));
   }
   return site;
 }
@@ -172,7 +179,8 @@ void TwoSites::LoseActiveSite() {
     return host->runs() && machines_.CanSurvive(*host) &&
            host->node.core().membership().InfoOf(host->node.id()).site == site;
   };
-  const bool must_succeed = is_alone_ && world_->crashes_left == 0 && std::ranges::all_of(survivors, has_site);
+  const bool must_succeed =
+      is_alone_ && world_->crashes_left == 0 && std::ranges::all_of(survivors, has_site);
   Index newest;
   for (const Host* host : survivors) {
     if (host->runs()) newest = std::max(newest, host->node.core().commit());

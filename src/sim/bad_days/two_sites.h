@@ -12,7 +12,10 @@ class TwoSites {
  public:
   // The arguments must outlive this object. If `is_alone`, no other fault can excuse a failure.
   TwoSites(World* world, Site* machines, bool is_alone)
-      : world_(world), rng_(world->RngOf(Fault::kMishap)), machines_(*machines), is_alone_(is_alone) {}
+      : world_(world),
+        rng_(world->RngOf(Fault::kMishap)),
+        machines_(*machines),
+        is_alone_(is_alone) {}
 
   // Call it whenever the cluster is whole. Throws Violation unless the members have their sites, and
   // exactly one site votes. Gives them sites if they have none and may have begun anew.

@@ -91,6 +91,9 @@ class Counter {
       free_bytes_ = limits_.free_bytes();
     if (deleted.memory() > limits_.memory_max) {
       *refusal = ErrTooManyDeletes(deleted.keys - 1, deleted.key_bytes - 1);
+      *refusal = refusal->WithMessage(
+          refusal->message() +
+          ", or upgrade all members. If the upgrade is held, run raftkvctl upgrade finalize");
     } else if (deleted.keys > limits_.keys_max || deleted.key_bytes > limits_.key_bytes_max ||
                looked_at_ > kBranchesMax * limits_.keys_max) {
       *refusal = ErrTooManyDeletes(limits_.keys_max, limits_.key_bytes_max);

@@ -128,7 +128,9 @@ Status MakeDatabase(SnapshotSink* sink, const std::vector<etcdserverpb::Member>&
     RAFTKV_RETURN_IF_ERROR(CheckCannotMix(history, options));
     raft_meta.emplace_back(kClusterHistoryKey, EncodeClusterHistory(history));
   }
-  return Engine::Bootstrap(options.engine, identity, raft_meta, tables);
+  RAFTKV_RETURN_IF_ERROR(Engine::Bootstrap(options.engine, identity, raft_meta, tables));
+  if (!options.on_made) return Status::Ok();
+  return options.on_made(options.engine, sink->header().membership, published);
 }
 
 // Makes the database of what `fill` puts into the sink. Tables are made in a directory beside it.

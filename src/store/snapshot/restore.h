@@ -36,6 +36,10 @@ struct RestoreOptions {
   // If set, it makes those records, from the source's configuration and its members' attributes.
   std::function<Records(const Membership&, std::span<const etcdserverpb::Member>)> make_raft_meta =
       {};
+  // If set, it is called with the same when the database is whole.
+  std::function<Status(const EngineOptions&, const Membership&,
+                       std::span<const etcdserverpb::Member>)>
+      on_made = {};
   // All members of the new cluster, which begins a new history. Leave it empty if the data only
   // changes its format, and the cluster stays the same.
   std::vector<NodeId> members;

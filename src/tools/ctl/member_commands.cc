@@ -281,6 +281,13 @@ int RunMemberAdd(Client* client, const Output& output, const NewMember& added) {
   if (const int code = ReportChange(result, "member add", output); code != kExitOk) return code;
   *output.out << output.printer->MemberAdd(
       response, JoinFlags(added, response.member().id(), ToVector(response.members())));
+  const auto has_site = [](const Member& member) { return !member.site().empty(); };
+  if (!added.learner && !has_site(response.member()) &&
+      std::ranges::any_of(response.members(), has_site)) {
+    *output.err
+        << "Warning: this member has no site, and will vote wherever it runs. Give it one with "
+           "raftkvctl site set, and then run site switch\n";
+  }
   return kExitOk;
 }
 

@@ -85,6 +85,12 @@ StatusOr<MemberDifference> CompareMembers(const etcdserverpb::MemberListResponse
         "the list has none of the cluster's voters; check it and --endpoints. To replace all "
         "members, add the new ones first");
   }
+  const bool has_sites = std::ranges::any_of(
+      cluster.members(), [](const etcdserverpb::Member& member) { return !member.site().empty(); });
+  if (has_sites && !difference.missing.empty()) {
+    return InvalidArgument("the list can't say at which site " + difference.missing.front().name +
+                           " is; add it with raftkvctl member add --site, or member replace");
+  }
   return difference;
 }
 

@@ -3,6 +3,7 @@
 import json
 import random
 import shutil
+import socket
 import time
 
 import pytest
@@ -124,8 +125,15 @@ def test_a_takeover_begins_with_the_newest_standby_and_the_backup(make_cluster, 
     assert values(newest) == {b"at the standby": b"1", b"only in the backup": b"2", b"after": b"3"}
     assert Leases(newest.client).time_to_live(lease).TTL > 0
 
-    for node in east:
-        node.start()
+    # The two have a majority among themselves, and the third keeps them waiting.
+    with socket.create_server(("127.0.0.1", east[2].peer_port)):
+        logged = [len(node.log_text()) for node in east]
+        for node in east[:2]:
+            node.start()
+        wait_until(lambda: all(list(node.data_dir.glob("set-aside.*")) for node in east[:2]), "both give way", 60)
+    for node, before in zip(east[:2], logged):
+        assert "serving client=" not in node.log_text()[before:].partition("note-left-out")[0]
+    east[2].start()
     wait_for_roles([stale, newest], east, "west", "east")
     cluster.assert_same_contents()
     assert all(list(node.data_dir.glob("set-aside.*")) for node in east)
@@ -184,6 +192,7 @@ def test_sites_outlast_healing_replacement_and_restores(make_cluster, tmp_path):
     successor = replace_member(cluster, west[0], "n7")
     wait_for_roles(east, [successor], "east", "west")
     listed = ",".join(f"{node}={node.peer_url}" for node in (*east[:2], successor))
+    assert "member add --site" in raftkvctl(east, "member", "set", f"{listed},n4={west[0].peer_url}", PATIENT, code=1)
     raftkvctl(east[:2], "member", "set", listed, "--timeout=40s", PATIENT)
     wait_for_roles(east[:2], [successor], "east", "west")
 

@@ -137,6 +137,14 @@ def test_a_held_upgrade_can_be_undone(make_cluster, tmp_path):
         assert values(node.start().wait_ready()) == written
         node.kill()
 
+    # A restore by the new tools does not end the hold.
+    [node] = make_cluster(1, hold_upgrades="true").nodes
+    restore(node, tmp_path / "held.db")
+    node.start().wait_ready()
+    wait_until(lambda: node.metric("raftkv_upgrade_held") == 1, "the restored member holds the upgrade")
+    node.stop()
+    run_old("raftkv-dump", "verify", node.data_dir)
+
     cluster.start()
     with Workload(cluster, 1, prefix=b"down") as workload:
         for node in cluster.nodes:

@@ -8,15 +8,15 @@ import ssl
 import subprocess
 import types
 
+import pki
 import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
-from harness import pki
 from harness.cluster import BIN_DIR, Cluster
-from harness.pki import ANY, CLIENT, SERVER, authority, key_usage
 from harness.tiers import bounds_apply
 from harness.wait import wait_until
+from pki import ANY, CLIENT, SERVER, authority, key_usage
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
 VERSION = b"GET /version HTTP/1.1\r\nHost: kv.service.example\r\n\r\n"

@@ -6,12 +6,12 @@ import re
 import shlex
 
 import pytest
+from console import Terminal, fits, steps
 from harness import patroni
 from harness.auth import ROOT_PASSWORD, Auth, secure
 from harness.backups import QUICK
 from harness.certificates import Authority
 from harness.cluster import BIN_DIR, REPO, STEADY
-from harness.console import Terminal, fits, steps
 from harness.tiers import unavailable
 from harness.wait import wait_until
 

@@ -6,9 +6,9 @@ import re
 import shlex
 
 import pytest
+from console import CTRL_C, Terminal, fits, steps
 from harness import ports
 from harness.cluster import BIN_DIR, REPO
-from harness.console import CTRL_C, Terminal, fits, steps
 
 PAGE = (REPO / "docs/tutorial.md").read_text()
 PAGE_PORTS = range(12379, 12379 + 9)

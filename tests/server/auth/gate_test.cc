@@ -300,6 +300,9 @@ const Expectation kExpectations[] = {
     {"raftkvpb.Rules/Quotas", "", kNobody, "", ""},
     {"raftkvpb.Recovery/BackUp", "id: 9", kNobody, kDenied, ""},
     {"raftkvpb.Recovery/Heal", "id: 9", kNobody, kDenied, "member not found"},
+    {"raftkvpb.Sites/Change", "set { site: 'east' members { ids: 9 } }", kNobody, kDenied,
+     "member not found"},
+    {"raftkvpb.Upgrade/Finalize", "", kNobody, kDenied, ""},
 
     {"Auth/AuthStatus", "", "", "", ""},
     {"Auth/Authenticate", "name: 'u' password: 'p'", "", "", ""},

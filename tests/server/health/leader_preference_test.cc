@@ -21,14 +21,16 @@ class LeaderPreferenceTest : public ::testing::Test {
 
   void Follow(uint64_t leader, int seconds) {
     for (int i = 0; i < seconds; ++i)
-      preference_.Tick(members_, NodeId(leader), [this](NodeId id) { return !unfit_.contains(id.value()); });
+      preference_.Tick(members_, NodeId(leader),
+                       [this](NodeId id) { return !unfit_.contains(id.value()); });
   }
 
   // Leads until it hands over, for `limit` seconds at most. Returns to whom, and after how many seconds.
   std::pair<uint64_t, int> Lead(int limit = 10'000) {
     for (int second = 0; second < limit; ++second) {
       Follow(1, 1);
-      const NodeId to = preference_.TakeSuccessor(members_, [this](NodeId) { return are_caught_up_; });
+      const NodeId to =
+          preference_.TakeSuccessor(members_, [this](NodeId) { return are_caught_up_; });
       if (!to.none()) return {to.value(), second};
     }
     return {0, limit};
@@ -42,7 +44,9 @@ class LeaderPreferenceTest : public ::testing::Test {
 
 using HandOver = std::pair<uint64_t, int>;
 
-TEST_F(LeaderPreferenceTest, ItWaitsUntilTheBestMemberHasLongBeenFit) { EXPECT_EQ(Lead(), HandOver(3, 15)); }
+TEST_F(LeaderPreferenceTest, ItWaitsUntilTheBestMemberHasLongBeenFit) {
+  EXPECT_EQ(Lead(), HandOver(3, 15));
+}
 
 TEST_F(LeaderPreferenceTest, ATieBreakerThatWinsHandsOverAtOnce) {
   Follow(3, 1000);
@@ -82,7 +86,8 @@ TEST_F(LeaderPreferenceTest, SoDoesOneThatNeverTakesOver) {
   for (const int wait : {15, 14, 29, 59, 119}) ASSERT_EQ(Lead(), HandOver(3, wait));
 }
 
-TEST_F(LeaderPreferenceTest, AnOperatorsChoiceLastsUntilLeadershipIsLostOrThePreferenceIsStatedAgain) {
+TEST_F(LeaderPreferenceTest,
+       AnOperatorsChoiceLastsUntilLeadershipIsLostOrThePreferenceIsStatedAgain) {
   Follow(3, 1000);
   preference_.OnAskedToLead();
   EXPECT_EQ(Lead().first, 0u);
