@@ -125,6 +125,22 @@ StatusOr<Clearance> RollbackGuard::Check(backup::Place* place, const backup::Sit
     CatchUpOrWait(place, view, *newer);
     return Clearance();
   }
+  // A site that has lost its place must not serve again just because the other one is out of reach.
+  const bool has_other_leader = !view.leader.none() && leads_in.none();
+  if (newer->has_successor && choice != Choice::kAccept && !has_other_leader &&
+      !view.membership.InfoOf(started_.standing.member).site.empty()) {
+    needed_ = Index(UINT64_MAX);
+    SetHold(raft::Hold::kRefuse,
+            {.fact = "the backup shows that the cluster has gone on without this member, in the "
+                     "series " +
+                     newer->series.front().name + ", so this member serves nothing",
+             .advice = "It joins the other site when it can reach it. If that site is lost too, "
+                       "restore the backup. " +
+                       std::string(kHowToAccept),
+             .is_rollback = true,
+             .is_problem = true});
+    return Clearance();
+  }
   state_ = choice == Choice::kAccept ? Rollback::kAccepted : Rollback::kNone;
   SetHold(raft::Hold::kClients);
   if (leads_in.none()) return Clearance();

@@ -34,11 +34,11 @@ std::string DescribeTakeover(const std::string& site, const Standing& nominee, c
       "{} has the newest log at the site {}: up to entry {}, and at least revision {}.\n",
       nominee.name, site, nominee.last.index.value(), nominee.revision);
   if (nominee.applied_ms != 0)
-    text += "It has every write that was made before " + FormatMoment(nominee.applied_ms) + ".\n";
+    text += "Its last write is from " + FormatMoment(nominee.applied_ms) + ".\n";
   if (nominee.heard_leader_ms != 0)
     text += "It last knew a leader at " + FormatMoment(nominee.heard_leader_ms) + ".\n";
-  text += has_backup ? "Later writes will be lost, unless the continuous backup has them.\n"
-                     : "Later writes will be lost, even if they were acknowledged.\n";
+  text += has_backup ? "Writes that it lacks will be lost, unless the continuous backup has them.\n"
+                     : "Writes that it lacks will be lost, even if they were acknowledged.\n";
   if (!silent.empty()) {
     text += "These members of the site don't respond, and may have newer writes: " +
             Join(silent, ", ") + "\n";

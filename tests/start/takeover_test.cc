@@ -45,7 +45,7 @@ TEST_F(TakeoverPlanTest, EveryMemberChoosesTheSameOneWithTheNewestLog) {
   Runs(5, 20);
   Runs(6, 20);
   for (const uint64_t asked : {4, 5, 6}) EXPECT_EQ(PlanAt(asked)->nominee.name, "n5");
-  EXPECT_THAT(PlanAt(4)->description, HasSubstr("Later writes will be lost"));
+  EXPECT_THAT(PlanAt(4)->description, HasSubstr("Writes that it lacks will be lost"));
 }
 
 TEST_F(TakeoverPlanTest, ASilentStandbyIsNamed) {

@@ -222,6 +222,7 @@ ConfigChange ClusterApi::ToChange(const raftkvpb::SiteChange& request, NodeId fr
   }
   const auto& sites = request.switch_to().sites();
   SiteSwitch wanted{{sites.begin(), sites.end()}, request.switch_to().force()};
+  wanted.silent = ToIds(request.switch_to().silent());
   for (const etcdserverpb::Member& member : store_->Members())
     wanted.names[NodeId(member.id())] = member.name();
   return [wanted](const ClusterView& view) { return SwitchSites(view, wanted); };

@@ -127,7 +127,12 @@ void MemberJobs::RunShortJobs() {
                        state.moved_value_bytes(), space_.free_bytes()})) {
     member_->MoveValues(LayoutMigration::kStepBytes);
   }
-  if (backup_) backup_->TellMembers(executor_->Now());
+  if (backup_) {
+    backup_->TellMembers(executor_->Now());
+    const ReplicaStatus raft = member_->status();
+    if (raft.leader == member_->id() && raft.membership != nullptr)
+      record_.PublishAfterNewRoles(*raft.membership, raft.term);
+  }
   if (session_limits_) {
     if (const auto warning = session_limits_->Step(state.applied(), now))
       LogWarning("{}", *warning);

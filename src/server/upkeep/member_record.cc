@@ -128,6 +128,19 @@ void MemberRecord::PublishAttributes() {
   member_->ReadBarrier(publish);
 }
 
+void MemberRecord::PublishAfterNewRoles(const Membership& members, Term term) {
+  const auto has_roles = [](const Membership& each) {
+    return each.HasPlacements() || !each.learners.empty();
+  };
+  // The former leader may have failed just after a change.
+  if (std::exchange(roles_term_, term) != term || members != roles_) {
+    if (has_roles(roles_) || has_roles(members)) must_publish_ = true;
+    roles_ = members;
+  }
+  // An id that is being given must not be overwritten. Giving it is a command too.
+  if (must_publish_ && !identity_.history->Get().id.none()) PublishAttributes();
+}
+
 bool MemberRecord::IsStored(const etcdserverpb::Member& attributes) const {
   return std::ranges::any_of(store_->Members(), [&attributes](etcdserverpb::Member member) {
     member.clear_clock_note();
@@ -138,12 +151,14 @@ bool MemberRecord::IsStored(const etcdserverpb::Member& attributes) const {
 void MemberRecord::PublishUnlessStored() {
   LearnHistory();
   const etcdserverpb::Member self = OwnAttributes();
-  if (IsStored(self)) {
+  const bool is_forced = must_publish_.exchange(false);
+  if (!is_forced && IsStored(self)) {
     publishing_ = false;
     return;
   }
   member_->Propose(store::CommandType::kMemberAttributes, self.SerializeAsString(), Term(),
-                   [this, published = self.history()](const Status& status) {
+                   [this, is_forced, published = self.history()](const Status& status) {
+                     if (!status.ok() && is_forced) must_publish_ = true;
                      if (!status.ok()) return PublishAgainUnlessStopped(status);
                      publishing_ = false;
                      if (published != OwnAttributes().history()) PublishAttributes();

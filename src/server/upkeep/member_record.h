@@ -45,6 +45,9 @@ class MemberRecord {
   // Publishes the record, unless that was done before. Call it after each leader change; it tries until
   // it succeeds or the node stops.
   void PublishAttributes();
+  // Publishes it again if the members' roles have changed, because the continuous backup takes entries only
+  // up to the last command. One thread calls it regularly, while this member leads in `term`.
+  void PublishAfterNewRoles(const Membership& members, Term term);
   // Publishes it again with `note`, if this member still leads in `term`.
   void PublishClock(const store::ClockNote& note, Term term, LocalMember::Done done);
 
@@ -74,6 +77,9 @@ class MemberRecord {
   const store::KvStore* const store_;
   Mutex level_mutex_;  // so that an older level never overwrites a newer one
   std::atomic<bool> publishing_{false};
+  std::atomic<bool> must_publish_{false};  // even if the record is unchanged
+  Membership roles_;                       // what PublishAfterNewRoles has seen last
+  Term roles_term_;
   std::atomic<bool> holds_upgrade_{false};
   std::atomic<bool> has_finalized_{false};  // since this process began
   // The history with the id that this member has proposed in `naming_term_`.

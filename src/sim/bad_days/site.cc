@@ -121,9 +121,10 @@ Host* Site::ChooseLeader(const Cluster* kept) const {
   Host* const leader = kept != nullptr ? kept->hosts.Leader() : nullptr;
   const auto is_intact = [&](const Host* host) {
     if (!CanSurvive(*host) || !Follows(*host, *leader)) return false;
-    // A damaged leader can't send a snapshot.
-    return !NeedsHealing(*leader) ||
-           host->node.core().commit() + 1 >= leader->node.core().first_index();
+    // A damaged leader can't send a snapshot, or hand over to a standby.
+    const raft::Core& leading = leader->node.core();
+    return !NeedsHealing(*leader) || (host->node.core().commit() + 1 >= leading.first_index() &&
+                                      !leading.membership().IsStandby(host->node.id()));
   };
   return leader != nullptr && std::ranges::any_of(*this, is_intact) ? leader : nullptr;
 }

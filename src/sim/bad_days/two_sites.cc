@@ -39,7 +39,8 @@ bool TwoSites::Leads(const std::string& site) const {
   if (leader == nullptr || SiteOf(*leader) != site) return false;
   const raft::Core& core = leader->node.core();
   return !core.membership().IsJoint() && core.commit() >= core.config_index() &&
-         core.membership().IsVoter(core.id()) && !core.membership().IsActive(OtherSite(site));
+         core.membership().IsVoter(core.id()) && core.membership().IsActive(site) &&
+         !core.membership().IsActive(OtherSite(site));
 }
 
 // --- Roles ----------------------------------------------------------------------------------------
@@ -74,8 +75,12 @@ void TwoSites::CheckOrSetUp() {
   restores_ = restores;
   if (!members.HasPlacements()) {
     if (is_same_data && is_alone_) throw Violation("the members have lost their sites");
-    SetUp(leader);
-    world_->RunFor(2 * kSecond);
+    // Members that have just started are not ready, so this is repeated as by raftkvctl.
+    for (int tries = 0; tries < 10 && !Leads("east"); ++tries) {
+      Host* const leading = machines_.RunningLeader();
+      if (leading != nullptr && !leading->node.core().membership().HasPlacements()) SetUp(leading);
+      world_->RunFor(2 * kSecond);
+    }
     if (!machines_.AwaitWhole(kSitePatienceUs) || !Leads("east")) root_ = nullptr;
     return;
   }

@@ -83,10 +83,11 @@ def test_a_site_that_is_not_ready_is_refused_and_its_lag_is_shown(make_cluster):
     assert "no member is at the site 'north'" in raftkvctl(east, "site", "switch", "north", PATIENT, code=1)
     for node in west:
         node.kill()
+    # The leader has not noticed that yet.
+    assert "Without a majority there" in raftkvctl(east, "site", "switch", "west", "--force", code=1)
     put(east, b"k", b"v")
     wait_for_finding(east[0], "standby", "problem", "the leader hears no member of west")
     wait_until(lambda: min(series_of(cluster.leader(), "raftkv_standby_lag_seconds"), default=0) >= 1, "the lag grows")
-    assert "Without a majority there" in raftkvctl(east, "site", "switch", "west", "--force", code=1)
 
     for node in west[:2]:
         node.start()
@@ -124,6 +125,17 @@ def test_a_takeover_begins_with_the_newest_standby_and_the_backup(make_cluster, 
     assert put([newest], b"after", b"3").header.revision > seen
     assert values(newest) == {b"at the standby": b"1", b"only in the backup": b"2", b"after": b"3"}
     assert Leases(newest.client).time_to_live(lease).TTL > 0
+
+    # While the new site is out of reach, the backup keeps the old one from serving.
+    wait_for_roles([stale, newest], [], "west", "east")
+    wait_backed_up(cluster.leader())
+    cluster.kill()
+    east[2].start()
+    wait_until(lambda: "the cluster has gone on without this member" in east[2].log_text(), "n3 waits", 40)
+    east[2].kill()
+    for node in (stale, newest):
+        node.start()
+    put([newest], b"after", b"3")
 
     # The two have a majority among themselves, and the third keeps them waiting.
     with socket.create_server(("127.0.0.1", east[2].peer_port)):
@@ -175,6 +187,12 @@ def test_sites_outlast_healing_replacement_and_restores(make_cluster, tmp_path):
 
     put(east, b"k", b"v")
     raftkvctl(east, "snapshot", "save", tmp_path / "saved.db", PATIENT)
+    # No write follows this change, which must reach the backup all the same.
+    before = cluster.leader().status().raftIndex
+    raftkvctl(east, "prefer-leader", "east", PATIENT)
+    changes = tmp_path / "backup"
+    wait_until(lambda: any(int(file.name[:20]) > before for file in changes.glob("*/changes/[0-9]*")),
+               "the backup has the change", 40)
     wait_backed_up(cluster.leader())
     for by_hand in (False, True):
         cluster.kill()
@@ -188,6 +206,7 @@ def test_sites_outlast_healing_replacement_and_restores(make_cluster, tmp_path):
         cluster.wait_ready(90)
         wait_for_roles(east, west, "east", "west")
         assert values(west[0]) == {b"k": b"v"}
+        assert placements(east)["n1"]["leader_priority"] == (0 if by_hand else 1)
 
     successor = replace_member(cluster, west[0], "n7")
     wait_for_roles(east, [successor], "east", "west")

@@ -183,6 +183,12 @@ TEST(SiteRulesTest, MembersThatVoteAlreadyMustBeReadyToo) {
   EXPECT_EQ(SwitchSites(view, {{"east"}})->voters, Nodes({1, 2, 3}));
 }
 
+TEST(SiteRulesTest, AMemberThatHasJustFailedCountsAsDown) {
+  const SiteSwitch request{.sites = {"west"}, .is_forced = true, .silent = Nodes({5, 6})};
+  EXPECT_THAT(SwitchSites(AllWell(SixMembers()), request).status().message(),
+              HasSubstr("Without a majority"));
+}
+
 TEST(CommitTimesTest, ALagIsNeverUnderstated) {
   CommitTimes times;
   for (uint64_t tick = 1; tick <= 5000; ++tick) times.OnTick(Index(10 * tick), Index());

@@ -24,6 +24,7 @@ namespace {
 constexpr std::chrono::milliseconds kSwitchPause(100);
 // How long a switch whose outcome is unknown is repeated. That outlasts a few elections.
 constexpr std::chrono::seconds kSwitchPatience(30);
+constexpr std::chrono::seconds kSettlePatience(10);
 
 const char* RoleAtSite(const raftkvpb::MemberOverview& member) {
   if (Leads(member)) return "leader";
@@ -43,7 +44,8 @@ int ListSites(const Subcommands::Context& c) {
   std::vector<TableRow> rows{{"SITE", "MEMBER", "ROLE", "PRIORITY", "LAG", "STATE"}};
   for (const raftkvpb::MemberOverview& each : members) {
     const etcdserverpb::Member& member = each.member();
-    const raftkvpb::StandbyLag* const lag = FindLag(overview, member.id());
+    const raftkvpb::StandbyLag* const lag =
+        member.islearner() ? FindLag(overview, member.id()) : nullptr;
     std::string state = each.has_report() ? each.report().health().state() : "no response";
     if (lag != nullptr && state == "ok") state = lag->is_ready() ? "ready" : "not ready";
     rows.push_back({member.site(), member.name().empty() ? IdText(member.id()) : member.name(),
@@ -79,6 +81,17 @@ Status AddMembersNamed(const etcdserverpb::MemberListResponse& list, const std::
   }
   ids->add_ids(id);
   return Status::Ok();
+}
+
+// A switch that has begun stops the cluster until a majority of the new site responds.
+raftkvpb::MemberIds FindSilentMembers(Client* client) {
+  raftkvpb::OverviewResponse overview;
+  raftkvpb::MemberIds silent;
+  if (FetchOverview(client, &overview).verdict != Verdict::kDone) return silent;
+  for (const raftkvpb::MemberOverview& each : overview.members()) {
+    if (!each.has_report()) silent.add_ids(each.member().id());
+  }
+  return silent;
 }
 
 std::vector<std::string> SplitWords(const std::vector<std::string>& words) {
@@ -180,6 +193,10 @@ class SiteCommands final : public Subcommands {
   int Set(const char* command, const Context& c) const {
     return ChangeByNames(
         c, command, [this](const auto& list, raftkvpb::SiteChange* change) -> Status {
+          if (!site_.empty() &&
+              std::ranges::count(list.members(), site_, &etcdserverpb::Member::name) > 0)
+            return InvalidArgument(site_ +
+                                   " is a member; name the site first, and then its members");
           change->mutable_set()->set_site(site_);
           for (const std::string& word : SplitWords(words_)) {
             RAFTKV_RETURN_IF_ERROR(AddMembersNamed(list, word, /*may_be_site=*/false,
@@ -215,6 +232,7 @@ class SiteCommands final : public Subcommands {
     bool may_have_switched = false;
     etcdserverpb::MemberAddResponse response;
     while (true) {
+      *change.mutable_switch_to()->mutable_silent() = FindSilentMembers(c.client);
       const CallResult result = ChangeSites(c.client, change, &response);
       if (result.verdict == Verdict::kDone) break;
       may_have_switched = may_have_switched || result.verdict == Verdict::kUnknown;
@@ -223,7 +241,7 @@ class SiteCommands final : public Subcommands {
         return Fail(
             c.output, "site switch",
             "outcome unknown: the votes may still move. See raftkvctl site list, and run the "
-            "command again (" +
+            "command again. If the active site is lost, use raftkvctl site take-over (" +
                 result.error + ")",
             kExitUnknown);
       }
@@ -232,22 +250,29 @@ class SiteCommands final : public Subcommands {
       if (!may_have_switched && !may_pass) return Report(result, "site switch", c.output);
       clock->SleepFor(kSwitchPause);
     }
-    AwaitVotingLeader(c.client, response);
+    // Asking a follower for the members makes it hear of the change first.
+    etcdserverpb::MemberListResponse current;
+    (void)ListMembers(c.client, &current);
+    AwaitNewLeader(c.client);
     return ShowResult(c);
   }
 
-  // The former leader hands over just after it has responded.
-  static void AwaitVotingLeader(Client* client, const etcdserverpb::MemberAddResponse& switched) {
-    const auto deadline = client->clock()->Now() + client->options().command_timeout;
-    const etcdserverpb::StatusRequest request;
-    etcdserverpb::StatusResponse status;
-    const auto leads = [&status](const etcdserverpb::Member& member) {
-      return member.id() == status.leader() && !member.islearner();
+  // The former leader hands over just after it has responded, and the new one must then hear its standbys.
+  static void AwaitNewLeader(Client* client) {
+    const auto deadline = client->clock()->Now() + kSettlePatience;
+    raftkvpb::OverviewResponse overview;
+    const auto leads = [](const raftkvpb::MemberOverview& each) {
+      return Leads(each) && !each.member().islearner();
     };
-    while (client->clock()->Now() < deadline) {
-      const CallResult result = client->Read(Bind<etcdserverpb::Maintenance>(
-          &etcdserverpb::Maintenance::Stub::Status, request, &status));
-      if (result.verdict != Verdict::kDone || std::ranges::any_of(switched.members(), leads))
+    const auto is_settled = [&overview](const raftkvpb::MemberOverview& each) {
+      const raftkvpb::StandbyLag* const lag = FindLag(overview, each.member().id());
+      return !each.has_report() || !each.member().is_standby() ||
+             (lag != nullptr && lag->is_ready());
+    };
+    while (client->clock()->Now() < deadline &&
+           FetchOverview(client, &overview).verdict == Verdict::kDone) {
+      if (std::ranges::any_of(overview.members(), leads) &&
+          std::ranges::all_of(overview.members(), is_settled))
         return;
       client->clock()->SleepFor(kSwitchPause);
     }

@@ -25,7 +25,7 @@ std::string NamesOf(const std::vector<const raftkvpb::MemberOverview*>& members)
   return Join(names, ", ");
 }
 
-Finding CheckLossOfSite(const SitesByName& sites) {
+Finding CheckLossOfSite(const SitesByName& sites, bool has_leader) {
   using enum Finding::Level;
   size_t voters = 0;
   for (const auto& [name, site] : sites) voters += site.voters.size();
@@ -39,6 +39,12 @@ Finding CheckLossOfSite(const SitesByName& sites) {
     return {kOk, "sites", "the cluster keeps its quorum if any one site is lost", ""};
   const std::string fact =
       "the loss of the site " + Join(fatal, " or ") + " would stop the cluster";
+  if (fatal.size() > 1 && !has_leader) {
+    return {kWarning, "sites", fact,
+            "If a switch was interrupted, it needs a majority at each site. Start their members "
+            "or, if one "
+            "site is lost, run 'raftkvctl site take-over DATA-DIR' at the other."};
+  }
   if (fatal.size() > 1) {
     return {kWarning, "sites", fact,
             "Let only one of them vote, with 'raftkvctl site switch NAME', or add a voter at a "
@@ -47,8 +53,7 @@ Finding CheckLossOfSite(const SitesByName& sites) {
   if (standbys.empty()) {
     return {kWarning, "sites", fact + ", and no site is a standby",
             "Start the members of the other site, or add some with 'raftkvctl member add --site'. "
-            "If they "
-            "vote, use 'raftkvctl site switch'."};
+            "If they vote, use 'raftkvctl site switch'."};
   }
   return {kOk, "sites", fact + ", until " + Join(standbys, " or ") + " takes over", ""};
 }
@@ -106,8 +111,7 @@ std::vector<Finding> CheckPreferredLeader(const raftkvpb::OverviewResponse& over
   return {{Finding::Level::kWarning, "leader",
            NameOf(*leader) + " leads, although " + NameOf(preferred) + " is preferred",
            "That member takes over once it has been healthy for a while. After 'raftkvctl "
-           "move-leader', "
-           "run 'raftkvctl prefer-leader' again."}};
+           "move-leader', run 'raftkvctl prefer-leader' again."}};
 }
 
 }  // namespace
@@ -124,7 +128,7 @@ std::vector<Finding> CheckSites(const raftkvpb::OverviewResponse& overview) {
   sites.erase("");
   if (sites.empty()) return findings;
   findings.push_back(unplaced.voters.empty()
-                         ? CheckLossOfSite(sites)
+                         ? CheckLossOfSite(sites, std::ranges::any_of(overview.members(), Leads))
                          : Finding{Finding::Level::kWarning, "sites",
                                    "these voters have no site: " + NamesOf(unplaced.voters),
                                    "It is not known which site's loss would stop the cluster. Use "
