@@ -95,7 +95,8 @@ std::optional<std::string> Supervisor::Step() {
                              now_ms - started_ms_ >= kFormerLookIntervalMs);
   const bool is_due = now_ms >= next_look_ms_ && (misses_former || is_forgotten ||
                                                   view.is_contradicted || !ForeignNodes().empty());
-  if (must_look_.exchange(false) || is_due) return LookAtOtherHistories(view);
+  if (must_look_.exchange(false) || is_due || !UrlsOfSuccessor(view).empty())
+    return LookAtOtherHistories(view);
   CompareClocks(view);
   CompareCalendar();
   return std::nullopt;
@@ -382,9 +383,27 @@ Urls Supervisor::UrlsToAsk(const MemberView& view) const {
   return urls;
 }
 
+// Returns where another standby of this site has taken over, until this standby has asked there.
+Urls Supervisor::UrlsOfSuccessor(const MemberView& view) const {
+  const Membership& members = view.membership;
+  const NodeId self = started_.standing.member;
+  if (has_asked_successor_ || !view.leader.none() || !members.IsStandby(self)) return {};
+  for (const Standing& node : ForeignNodes()) {
+    for (const NodeId id : members.MembersAt(members.InfoOf(self).site)) {
+      const Urls& urls = members.InfoOf(id).peer_urls;
+      if (id != self && ShareUrl(urls, node.peer_urls)) return urls;
+    }
+  }
+  return {};
+}
+
 std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& view) {
-  Questions questions{UrlsToAsk(view), StandingAt(view)};
-  questions.gives_way = [this] { return takeover_.is_due(); };
+  // Clients wait at a standby that a takeover has left out, so it does not wait for the lost site. Its next
+  // start asks everybody before it gives up any data.
+  const Urls successor = UrlsOfSuccessor(view);
+  has_asked_successor_ = has_asked_successor_ || !successor.empty();
+  Questions questions{successor.empty() ? UrlsToAsk(view) : successor, StandingAt(view)};
+  questions.gives_way = [&] { return takeover_.is_due() || !UrlsOfSuccessor(view).empty(); };
   const size_t known = questions.urls.size();
   for (const Standing& node : ForeignNodes()) {
     AddUrls(node.peer_urls, flags_.peer_urls, &questions.urls);

@@ -58,6 +58,7 @@ class Supervisor {
 
   Standing StandingAt(const MemberView& view) const;
   Urls UrlsToAsk(const MemberView& view) const;
+  Urls UrlsOfSuccessor(const MemberView& view) const;
   Questions AskEverybody(const MemberView& view) const;
   void See(const Standing& own, const Standing& other);
   bool SaveNote();
@@ -86,6 +87,7 @@ class Supervisor {
 
   MemberNote note_;
   bool may_take_over_ = false;
+  bool has_asked_successor_ = false;
   bool has_noted_damage_ = false;
   bool has_noted_soundness_ = false;
   bool has_noted_conflict_ = false;
