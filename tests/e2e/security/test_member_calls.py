@@ -66,7 +66,8 @@ def test_every_command_that_asks_other_members(make_cluster, tmp_path, set_up):
 
     ctl("backup", "now")
     url = f"http://127.0.0.1:{free_port()}"
-    added = id_text(json.loads(ctl("member", "add", "n4", "--learner", "--peer-urls", url, "-w", "json"))["member"]["ID"])
+    response = json.loads(ctl("member", "add", "n4", "--learner", "--peer-urls", url, "-w", "json"))
+    added = id_text(response["member"]["ID"])
     ctl("member", "update", added, "--peer-urls", f"http://127.0.0.1:{free_port()}")
     assert "in sync with leader" in ctl("member", "promote", added, code=1)
     ctl("member", "remove", ctl("member", "heal", added).split("replaced by member ")[1].split()[0])

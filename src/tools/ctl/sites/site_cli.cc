@@ -62,7 +62,7 @@ int ListSites(const Subcommands::Context& c) {
     list.back()["lag_ms"] = lag->lag_ms();
     list.back()["lag_entries"] = lag->entries();
   }
-  *c.output.out << (c.json ? list.dump() + "\n" : EscapedTable(std::move(rows)));
+  *c.output.out << (c.json ? list.dump() + "\n" : EscapedTable(rows));
   return kExitOk;
 }
 

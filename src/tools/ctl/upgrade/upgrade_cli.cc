@@ -44,7 +44,7 @@ int ShowUpgrade(const Subcommands::Context& c) {
                         {"supported_level", supported},
                         {"held", HoldsUpgrade(member)}});
   }
-  *c.output.out << (c.json ? list.dump() + "\n" : EscapedTable(std::move(rows)));
+  *c.output.out << (c.json ? list.dump() + "\n" : EscapedTable(rows));
   return kExitOk;
 }
 
