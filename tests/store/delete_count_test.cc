@@ -61,7 +61,11 @@ TEST_F(DeleteCountTest, AMemoryLimitCountsKeysAndTheirBytesTogether) {
   };
   const uint64_t needed = 3 * (kVersionBytes + kVersionKeys);
   EXPECT_EQ(check(needed), Status::Ok());
-  EXPECT_EQ(check(needed - 1), ErrTooManyDeletes(2, 2));
+  const Status refusal = ErrTooManyDeletes(2, 2);
+  EXPECT_EQ(check(needed - 1),
+            refusal.WithMessage(refusal.message() +
+                                ", or upgrade all members. If the upgrade is held, run raftkvctl "
+                                "upgrade finalize"));
 }
 
 TEST_F(DeleteCountTest, DeletionsThatWouldFillTheDiskAreRefused) {

@@ -302,7 +302,8 @@ const Expectation kExpectations[] = {
     {"raftkvpb.Recovery/Heal", "id: 9", kNobody, kDenied, "member not found"},
     {"raftkvpb.Sites/Change", "set { site: 'east' members { ids: 9 } }", kNobody, kDenied,
      "member not found"},
-    {"raftkvpb.Upgrade/Finalize", "", kNobody, kDenied, ""},
+    // This node runs no jobs, which would carry it out.
+    {"raftkvpb.Upgrade/Finalize", "", kNobody, kDenied, "server stopped"},
 
     {"Auth/AuthStatus", "", "", "", ""},
     {"Auth/Authenticate", "name: 'u' password: 'p'", "", "", ""},
