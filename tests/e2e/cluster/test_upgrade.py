@@ -202,6 +202,7 @@ def test_a_member_that_is_healed_during_a_hold_gets_the_older_format(make_cluste
     cluster.stop()
     for node in cluster.nodes:
         node.binary, node.own_flags = raftkvd_of(BEFORE_RAISES), {}
+    cluster.nodes[2].own_flags["initial-cluster-state"] = "existing"  # as that version needs for any replaced member
     assert len(cluster.start().nodes[2].client.get(b"larger")) == 200_000
 
 
