@@ -87,12 +87,11 @@ def test_prometheus_has_data_for_every_panel_and_alert(make_cluster, tmp_path):
     node.start().wait_ready()
     outcome(node.client.get, b"k", revision=99)
     raftkvctl([peer], "quota", "set", "/app/", "--bytes=1MB", "--keys=9", "--command-timeout=30s")
-    # Only a leader has the metrics of standbys.
+    # Only a leader has the metrics of standbys. Its changes also record the URLs at which it calls the others.
+    raftkvctl([peer], "move-leader", node.name, "--command-timeout=30s")
     for words in (["site", "set", "east", node.name, peer.name],
                   ["member", "add", "n3", "--site=west", f"--peer-urls=http://127.0.0.1:{free_port()}"]):
         raftkvctl([peer], *words, "--command-timeout=30s")
-    if cluster.leader() is peer:
-        peer.client.invoke("Maintenance/MoveLeader", targetID=node.status().header.member_id)
     (tmp_path / "config").write_text(json.dumps({"scrape_configs": [{
         "job_name": "raftkv", "scrape_interval": "500ms",
         "static_configs": [{"targets": [f"127.0.0.1:{node.http_port}"]}]}]}))
@@ -159,7 +158,7 @@ def test_doctor_examines_other_machines_with_tls_and_a_login(make_cluster, tmp_p
     wait_until(lambda: expected.search(doctor(n1, *flags)[1]), lambda: doctor(n1, *flags))
 
 
-def test_a_login_is_not_passed_on_without_tls(make_cluster, tmp_path):
+def test_a_member_without_client_tls_is_asked_at_its_peer_url(make_cluster, tmp_path):
     cluster, ca = make_cluster(2, **STEADY, bcrypt_cost=4), Authority(tmp_path / "ca")
     secure(cluster.start())
     node = cluster.nodes[0]
@@ -167,7 +166,7 @@ def test_a_login_is_not_passed_on_without_tls(make_cluster, tmp_path):
     node.serve_https(ca.issue(node.name))
     node.start().wait_ready()
     flags = ("--user", f"u:{PASSWORD}", "--cacert", ca.cert)
-    wait_until(lambda: "n2: it was not asked" in doctor(node, *flags)[1], lambda: doctor(node, *flags))
+    wait_until(lambda: "2 of 2 voters answer" in doctor(node, *flags)[1], lambda: doctor(node, *flags))
 
 
 def test_systemds_watchdog_hears_from_the_node(make_cluster, tmp_path):

@@ -8,9 +8,11 @@ import subprocess
 
 import pytest
 from harness import releases
+from harness.auth import PASSWORD, secure
 from harness.backups import QUICK, moment, restored, series_in, values, verified, wait_backed_up
+from harness.certificates import Authority
 from harness.client import attempt, error_of, op_put
-from harness.cluster import BIN_DIR, ETCD
+from harness.cluster import BIN_DIR, ETCD, STEADY
 from harness.lease import Leases
 from harness.tiers import unavailable
 from harness.tools import raftkvctl, restore, run_raftkvctl
@@ -204,6 +206,21 @@ def test_a_member_that_is_healed_during_a_hold_gets_the_older_format(make_cluste
         node.binary, node.own_flags = raftkvd_of(BEFORE_RAISES), {}
     cluster.nodes[2].own_flags["initial-cluster-state"] = "existing"  # as that version needs for any replaced member
     assert len(cluster.start().nodes[2].client.get(b"larger")) == 200_000
+
+
+@pytest.mark.deadline(1500)
+def test_a_login_is_not_passed_on_to_an_older_member_without_tls(make_cluster, tmp_path):
+    """Such a member can be asked only at its client URL, and with a token that is good for any call."""
+    cluster, ca = make_cluster(2, **STEADY, bcrypt_cost=4), Authority(tmp_path / "ca")
+    node, older = cluster.nodes
+    older.binary = raftkvd_of(BEFORE_SLICES)
+    secure(cluster.start())
+    node.stop()
+    node.serve_https(ca.issue(node.name))
+    node.start().wait_ready()
+    flags = ("--user", f"u:{PASSWORD}", "--cacert", ca.cert)
+    wait_until(lambda: b"no https:// client URL to protect" in run_raftkvctl([node], "doctor", *flags).stdout,
+               "n2 is not asked", 10)
 
 
 BEFORE_HISTORIES = "ffaae1e4e7ed"
