@@ -88,7 +88,8 @@ def test_prometheus_has_data_for_every_panel_and_alert(make_cluster, tmp_path):
     outcome(node.client.get, b"k", revision=99)
     raftkvctl([peer], "quota", "set", "/app/", "--bytes=1MB", "--keys=9", "--command-timeout=30s")
     # Only a leader has the metrics of standbys. Its changes also record the URLs at which it calls the others.
-    raftkvctl([peer], "move-leader", node.name, "--command-timeout=30s")
+    if node.metric("raftkv_raft_is_leader") == 0:
+        raftkvctl([peer], "move-leader", node.name, "--command-timeout=30s")
     for words in (["site", "set", "east", node.name, peer.name],
                   ["member", "add", "n3", "--site=west", f"--peer-urls=http://127.0.0.1:{free_port()}"]):
         raftkvctl([peer], *words, "--command-timeout=30s")
