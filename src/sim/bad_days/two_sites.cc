@@ -89,6 +89,8 @@ void TwoSites::CheckOrSetUp() {
     const NodeId id = host->node.id();
     if (members.InfoOf(id).site != SiteOf(*host))
       throw Violation(host->name() + " is no longer at its site: " + raftkv::ToString(members));
+    // That fault gives and takes votes at random.
+    if (world_->plan().of(Fault::kMembership) != 0) continue;
     if (members.IsVoter(id) != (SiteOf(*host) == SiteOf(*leader)))
       throw Violation(host->name() + " has not the role of its site: " + raftkv::ToString(members));
   }
