@@ -26,6 +26,12 @@
 namespace raftkv::server {
 namespace {
 
+// ThreadSanitizer knows a mutex by its address, and forgets it only when heap memory is freed. On the
+// stack, it would take a node's mutexes for those that other tests had there, and report lock cycles.
+std::unique_ptr<App> MakeApp(const ServerOptions& options) {
+  return std::make_unique<App>(options);
+}
+
 namespace fs = std::filesystem;
 
 // Returns a port that no other test can get. Its socket stays bound, which a listener that also sets
@@ -61,17 +67,17 @@ class AppTest : public DirectoryFixture {
 
   // Starts a node and stops it cleanly.
   Status RunOnce(const std::string& name = "n1") const {
-    App app(Options(name));
-    RAFTKV_RETURN_IF_ERROR(app.Start());
-    return app.Stop();
+    const auto app = MakeApp(Options(name));
+    RAFTKV_RETURN_IF_ERROR(app->Start());
+    return app->Stop();
   }
 
   // As RunOnce, with a write in between, acknowledged before `meanwhile` and applied before the
   // stop.
   Status RunAndPut(const std::function<void()>& meanwhile = nullptr) const {
     const ServerOptions options = Options();
-    App app(options);
-    RAFTKV_RETURN_IF_ERROR(app.Start());
+    const auto app = MakeApp(options);
+    RAFTKV_RETURN_IF_ERROR(app->Start());
     const auto channel = grpc::CreateChannel(options.listen_client_urls[0].HostPort(),
                                              grpc::InsecureChannelCredentials());
     // The node publishes its attributes once it leads. Not while somebody copies its log: behind
@@ -93,13 +99,13 @@ class AppTest : public DirectoryFixture {
     const grpc::Status put = stub->Put(&context, request, &response);
     EXPECT_TRUE(put.ok()) << put.error_message();
     if (meanwhile) meanwhile();
-    return app.Stop();
+    return app->Stop();
   }
 
   // Runs a node and opens sessions in it, each with a write, until there are too many.
   static int SessionsUntilRefused(const ServerOptions& options) {
-    App app(options);
-    EXPECT_TRUE(app.Start().ok());
+    const auto app = MakeApp(options);
+    EXPECT_TRUE(app->Start().ok());
     const auto stub = etcdserverpb::KV::NewStub(grpc::CreateChannel(
         options.listen_client_urls[0].HostPort(), grpc::InsecureChannelCredentials()));
     int taken = 0;
@@ -116,7 +122,7 @@ class AppTest : public DirectoryFixture {
       EXPECT_EQ(put.error_message(), "raftkv: too many sessions");
       break;
     }
-    EXPECT_TRUE(app.Stop().ok());
+    EXPECT_TRUE(app->Stop().ok());
     return taken;
   }
 
@@ -369,10 +375,10 @@ TEST_F(AppTest, ARefusalDropsNoTornTail) {
 }
 
 TEST_F(AppTest, ADirectoryInUseIsRefused) {
-  App first(Options());
-  ASSERT_TRUE(first.Start().ok());
+  const auto first = MakeApp(Options());
+  ASSERT_TRUE(first->Start().ok());
   ExpectRefused("in use by process");
-  EXPECT_TRUE(first.Stop().ok());
+  EXPECT_TRUE(first->Stop().ok());
 }
 
 TEST_F(AppTest, APortInUseIsRefusedAndNamed) {
@@ -387,8 +393,8 @@ TEST_F(AppTest, APortInUseIsRefusedAndNamed) {
   ASSERT_EQ(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes)), 0);
   ASSERT_EQ(bind(fd, reinterpret_cast<sockaddr*>(&address), sizeof(address)), 0);
   ASSERT_EQ(listen(fd, 1), 0);
-  App app(options);
-  const Status status = app.Start();
+  const auto app = MakeApp(options);
+  const Status status = app->Start();
   close(fd);
   EXPECT_EQ(status.code(), Code::kUnavailable);
   EXPECT_NE(status.message().find(options.listen_client_urls[0].HostPort()), std::string::npos);
