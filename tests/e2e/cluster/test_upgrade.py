@@ -219,7 +219,7 @@ def test_a_login_is_not_passed_on_to_an_older_member_without_tls(make_cluster, t
     node.serve_https(ca.issue(node.name))
     node.start().wait_ready()
     flags = ("--user", f"u:{PASSWORD}", "--cacert", ca.cert)
-    wait_until(lambda: b"no https:// client URL to protect" in run_raftkvctl([node], "doctor", *flags).stdout,
+    wait_until(lambda: b"n2: it was not asked" in run_raftkvctl([node], "doctor", *flags).stdout,
                "n2 is not asked", 10)
 
 
