@@ -14,6 +14,11 @@
 namespace raftkv::tools::ctl {
 namespace {
 
+// Returns how far a clock is ahead at least, if it showed `theirs_ms` at some moment of a call.
+int64_t ClockAheadMs(int64_t theirs_ms, int64_t asked_ms, int64_t answered_ms) {
+  return theirs_ms - std::clamp(theirs_ms, asked_ms, std::max(asked_ms, answered_ms));
+}
+
 // `ahead_ms` is how far the clock of the member that made the overview is ahead of this machine's.
 void AskDirectly(const Client& usual, int64_t ahead_ms, raftkvpb::MemberOverview* member) {
   ClientOptions options = usual.options();
@@ -33,9 +38,7 @@ void AskDirectly(const Client& usual, int64_t ahead_ms, raftkvpb::MemberOverview
     if (result.verdict != Verdict::kDone ||
         report.status().header().member_id() != member->member().id())
       return;
-    const int64_t answered_ms = std::max(asked_ms, NowMs() + ahead_ms);
-    member->set_clock_offset_ms(report.time_ms() -
-                                std::clamp(report.time_ms(), asked_ms, answered_ms));
+    member->set_clock_offset_ms(ClockAheadMs(report.time_ms(), asked_ms, NowMs() + ahead_ms));
     *member->mutable_report() = std::move(report);
     return;
   }
@@ -61,8 +64,7 @@ CallResult FetchWholeOverview(Client* client, raftkvpb::OverviewResponse* overvi
   int64_t ahead_ms = 0;
   for (const raftkvpb::MemberOverview& member : overview->members()) {
     if (member.member().id() != overview->header().member_id()) continue;
-    const int64_t theirs_ms = member.report().time_ms();
-    ahead_ms = theirs_ms - std::clamp(theirs_ms, asked_ms, std::max(asked_ms, NowMs()));
+    ahead_ms = ClockAheadMs(member.report().time_ms(), asked_ms, NowMs());
   }
   std::vector<std::jthread> questions;
   for (raftkvpb::MemberOverview& member : *overview->mutable_members()) {

@@ -178,14 +178,18 @@ class SiteCommands final : public Subcommands {
     if (const int code = Report(ChangeSites(c.client, change, &response), command, c.output);
         code != kExitOk)
       return code;
+    CatchUp(c.client);
     return ShowResult(c);
+  }
+
+  // The member that is asked next may be a follower. A linearizable read makes it apply the change first.
+  static void CatchUp(Client* client) {
+    etcdserverpb::MemberListResponse current;
+    (void)ListMembers(client, &current);
   }
 
   // The change was made, whether or not the list can be shown.
   static int ShowResult(const Context& c) {
-    // The member that is asked may be a follower, which must first hear of the change.
-    etcdserverpb::MemberListResponse current;
-    (void)ListMembers(c.client, &current);
     (void)ListSites(c);
     return kExitOk;
   }
@@ -250,9 +254,7 @@ class SiteCommands final : public Subcommands {
       if (!may_have_switched && !may_pass) return Report(result, "site switch", c.output);
       clock->SleepFor(kSwitchPause);
     }
-    // Asking a follower for the members makes it hear of the change first.
-    etcdserverpb::MemberListResponse current;
-    (void)ListMembers(c.client, &current);
+    CatchUp(c.client);
     AwaitNewLeader(c.client);
     return ShowResult(c);
   }
