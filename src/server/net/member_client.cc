@@ -78,7 +78,9 @@ Status MemberClient::Ask(const etcdserverpb::Member& member, const MemberCall& c
     if (asked != nullptr && !client_url.empty()) *asked = client_url;
     if (call.is_survey && has_client_tls && !request.token().empty() &&
         client_url.starts_with("http:")) {
-      return {Code::kFailedPrecondition, kLoginNeedsTls};
+      return {Code::kFailedPrecondition,
+              "it was not asked, because it has no https:// client URL to protect your login",
+              Reason::kLoginNeedsTls};
     }
     return AskAtClientUrl(clients, client_url, call);
   }

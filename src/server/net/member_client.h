@@ -20,10 +20,6 @@ namespace raftkv::server {
 // must be unable to use it for anything else.
 std::string ScopeOfRelay(NodeId to, std::string_view method, std::string_view request);
 
-// The error of a survey that would have to send a login to an older member without TLS.
-inline constexpr char kLoginNeedsTls[] =
-    "it was not asked, because it has no https:// client URL to protect your login";
-
 struct MemberCall {
   const char* method;  // "/package.Service/Method"
   const google::protobuf::Message& request;

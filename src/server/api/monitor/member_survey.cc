@@ -5,6 +5,7 @@
 #include <chrono>
 #include <thread>
 
+#include "common/errors/reason.h"
 #include "common/formats/terminal.h"
 
 namespace raftkv::server {
@@ -28,7 +29,7 @@ std::string MemberSurvey::Ask(size_t index, const char* method,
       members[index],
       {method, request, response, kTimeout, token_for, /*is_repeatable=*/true, /*is_survey=*/true},
       &url);
-  if (status.message() == kLoginNeedsTls) return kLoginNeedsTls;
+  if (status.reason() == Reason::kLoginNeedsTls) return status.message();
   if (!status.ok()) {
     // gRPC's errors are long chains that end with the cause.
     const std::string chain = ": " + status.message();
