@@ -24,7 +24,7 @@ raftkv_library(raftkv_ctl
           activity/client_control.cc activity/connection_findings.cc
           activity/key_hiding.cc undo/selected_keys.cc
           quotas/quota_cli.cc quotas/quota_report.cc monitor/quota_findings.cc
-          sites/site_calls.cc sites/site_cli.cc sites/site_findings.cc upgrade/upgrade_cli.cc
+          sites/site_calls.cc sites/site_cli.cc sites/site_findings.cc sites/site_warnings.cc upgrade/upgrade_cli.cc
   DEPENDS raftkv_tools_support raftkv_backup raftkv_places raftkv_datadir
           raftkv_etcd raftkv_store raftkv_wal raftkv_tls raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_options(raftkv_ctl PRIVATE ${RAFTKV_TOOL_CODE})

@@ -8,6 +8,7 @@
 #include "tools/ctl/call.h"
 #include "tools/ctl/monitor/overview.h"
 #include "tools/ctl/sites/site_calls.h"
+#include "tools/ctl/sites/site_warnings.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
 
@@ -304,6 +305,7 @@ int RunMemberPromote(Client* client, const Output& output, uint64_t id) {
   const CallResult result = PromoteMember(client, id, &response);
   if (const int code = ReportChange(result, "member promote", output); code != kExitOk) return code;
   *output.out << output.printer->MemberPromote(response, id);
+  *output.err << WarningAboutLoneVoter(ToVector(response.members()), id);
   return kExitOk;
 }
 

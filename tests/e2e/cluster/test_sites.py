@@ -5,6 +5,7 @@ import random
 import shutil
 import socket
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness.backups import QUICK, values, wait_backed_up
@@ -50,7 +51,8 @@ def test_a_switch_keeps_writes_revisions_leases_and_watches(make_cluster):
     with WatchStream(east[0].client, [("hasleader", "true")]) as watch, Renewals(Leases(east[1].client)) as renewals:
         watch.create(b"k")
         for number, (site, voters) in enumerate((("west", west), ("east", east)), 1):
-            raftkvctl(cluster.nodes, "site", "switch", site, PATIENT)
+            done = run_raftkvctl(cluster.nodes, "site", "switch", site, PATIENT)
+            assert done.returncode == 0 and b"Warning: only two members vote" in done.stderr, done
             assert cluster.leader() in voters
             assert east[0].client.put(b"k", b"%d" % number, lease=lease).header.revision == first + number
             assert [event.kv.mod_revision for event in watch.events(1)] == [first + number]
@@ -94,9 +96,14 @@ def test_a_site_that_is_not_ready_is_refused_and_its_lag_is_shown(make_cluster):
     wait_for_finding(east[0], "standby", "warning", "but not ready for a switch: n6")
     assert "n6 does not respond" in raftkvctl(east, "site", "switch", "west", code=1)
     assert cluster.leader() in east
-    raftkvctl(east, "site", "switch", "west", "--force", PATIENT)
+    done = run_raftkvctl(east, "site", "switch", "west", "--force", PATIENT)
+    assert done.returncode == 0 and b"Warning" not in done.stderr, done
     west[2].start()
     wait_for_roles(west, east, "west", "east")
+
+    for node, is_first in zip(east, (True, False)):
+        done = run_raftkvctl(west, "member", "promote", node.name, PATIENT)
+        assert done.returncode == 0 and (b"the only voter at the site east" in done.stderr) == is_first, done
 
 
 @pytest.mark.deadline(150)
@@ -149,6 +156,17 @@ def test_a_takeover_begins_with_the_newest_standby_and_the_backup(make_cluster, 
     wait_for_roles([stale, newest], east, "west", "east")
     cluster.assert_same_contents()
     assert all(list(node.data_dir.glob("set-aside.*")) for node in east)
+
+
+def test_a_takeover_does_not_wait_for_a_node_that_has_ended(make_cluster):
+    [node] = make_cluster(1).start().nodes
+    node.pause()
+    with ThreadPoolExecutor() as pool:
+        said = pool.submit(raftkvctl, [], "site", "take-over", node.data_dir, "--yes", code=1, timeout_s=50)
+        wait_until((node.data_dir / "take-over-request").exists, "the command has asked the node")
+        node.kill()
+        assert "the node has ended, and nothing was changed" in said.result()
+    assert not (node.data_dir / "take-over-request").exists()
 
 
 @pytest.mark.deadline(150)

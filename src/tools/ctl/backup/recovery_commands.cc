@@ -107,12 +107,21 @@ int RecoverStopped(const Output& output, const std::vector<std::string>& directo
   return kExitOk;
 }
 
-std::optional<StatusOr<std::string>> AwaitAnswer(const std::string& data_dir) {
-  // It asks the other members twice, and starts again in between.
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(60);
+// The node asks the other members twice, and starts again in between.
+constexpr std::chrono::seconds kAnswerPatience(60);
+// While it starts again, it does not hold the directory's lock for a moment.
+constexpr std::chrono::seconds kRestartPatience(10);
+
+// Also gives up once no node has run in the directory for `absence_max`.
+std::optional<StatusOr<std::string>> AwaitAnswer(const std::string& data_dir,
+                                                 std::chrono::seconds absence_max) {
+  const auto began = std::chrono::steady_clock::now();
+  auto last_seen = began;
   const Progress progress("waiting for the node of " + data_dir);
-  while (std::chrono::steady_clock::now() < deadline) {
+  for (auto now = began; now - began < kAnswerPatience; now = std::chrono::steady_clock::now()) {
     if (auto answer = datadir::TakeRecoverAnswer(data_dir)) return answer;
+    if (IsInUse(data_dir)) last_seen = now;
+    if (now - last_seen >= absence_max) break;
     std::this_thread::sleep_for(std::chrono::milliseconds(20));
   }
   return std::nullopt;
@@ -122,20 +131,24 @@ std::optional<StatusOr<std::string>> AwaitAnswer(const std::string& data_dir) {
 int AskForTakeover(const Output& output, const std::string& data_dir, datadir::TakeoverStep step) {
   const Status asked = WriteForNode([&] { return datadir::WriteTakeoverRequest(data_dir, step); });
   if (!asked.ok()) return Fail(output, kTakeOver, asked.message());
-  const std::optional<StatusOr<std::string>> answer = AwaitAnswer(data_dir);
+  const std::optional<StatusOr<std::string>> answer = AwaitAnswer(data_dir, kRestartPatience);
   if (!answer) {
+    const bool has_ended = !IsInUse(data_dir);
     // A request that the node has not taken must not be carried out later.
     if (datadir::TakeTakeoverRequest(data_dir) || step == datadir::TakeoverStep::kPlan) {
-      return Fail(
-          output, kTakeOver,
-          "the node has not responded, and nothing was changed. It may be starting, or run an "
-          "older version; see its log");
+      return Fail(output, kTakeOver,
+                  has_ended ? "the node has ended, and nothing was changed. Start it, and run the "
+                              "command again"
+                            : "the node has not responded, and nothing was changed. It may be "
+                              "starting, or run an older version; see its log");
     }
-    return Fail(
-        output, kTakeOver,
-        "outcome unknown: the takeover may still be under way, for example if it reads a large "
-        "backup. See the members' logs, and raftkvctl site list",
-        kExitUnknown);
+    return Fail(output, kTakeOver,
+                has_ended
+                    ? "outcome unknown: the node has ended, and may take over at its next "
+                      "start. Start it, and see raftkvctl site list"
+                    : "outcome unknown: the takeover may still be under way, for example if "
+                      "it reads a large backup. See the members' logs, and raftkvctl site list",
+                kExitUnknown);
   }
   if (!answer->ok()) return Fail(output, kTakeOver, answer->status().message());
   *output.out << **answer << std::flush;
@@ -146,7 +159,8 @@ int AskForTakeover(const Output& output, const std::string& data_dir, datadir::T
 StatusOr<std::string> AskRunning(const std::string& data_dir,
                                  const datadir::RecoverRequest& request) {
   RAFTKV_RETURN_IF_ERROR(Request(data_dir, request));
-  if (auto answer = AwaitAnswer(data_dir)) return *std::move(answer);
+  // This request outlasts the process, so a node that its supervisor starts again still responds.
+  if (auto answer = AwaitAnswer(data_dir, kAnswerPatience)) return *std::move(answer);
   return Status(Code::kOutcomeUnknown,
                 "the node has not answered; see its log, and start it again with this version if "
                 "it has ended or is older. To call this off, remove " +

@@ -14,6 +14,7 @@
 #include "tools/ctl/member_choice.h"
 #include "tools/ctl/monitor/overview.h"
 #include "tools/ctl/sites/site_calls.h"
+#include "tools/ctl/sites/site_warnings.h"
 #include "tools/ctl/subcommands.h"
 #include "tools/support/columns.h"
 #include "tools/support/text.h"
@@ -183,9 +184,11 @@ class SiteCommands final : public Subcommands {
   }
 
   // The member that is asked next may be a follower. A linearizable read makes it apply the change first.
-  static void CatchUp(Client* client) {
+  // Returns the members, or none after a failure.
+  static std::vector<etcdserverpb::Member> CatchUp(Client* client) {
     etcdserverpb::MemberListResponse current;
     (void)ListMembers(client, &current);
+    return {current.members().begin(), current.members().end()};
   }
 
   // The change was made, whether or not the list can be shown.
@@ -254,7 +257,7 @@ class SiteCommands final : public Subcommands {
       if (!may_have_switched && !may_pass) return Report(result, "site switch", c.output);
       clock->SleepFor(kSwitchPause);
     }
-    CatchUp(c.client);
+    *c.output.err << WarningAboutSmallSites(CatchUp(c.client), SplitWords(words_));
     AwaitNewLeader(c.client);
     return ShowResult(c);
   }

@@ -1,0 +1,20 @@
+// Words the warnings after a change that is allowed, but leaves a cluster with sites fragile.
+// Every function returns one line, or "" if there is nothing to say.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "rpc.pb.h"
+
+namespace raftkv::tools::ctl {
+
+// Warns if `promoted` is the only voter of its site, which was a standby until then.
+std::string WarningAboutLoneVoter(std::span<const etcdserverpb::Member> members, uint64_t promoted);
+
+// Warns if the `active` sites have too few members to keep a quorum after the loss of one.
+std::string WarningAboutSmallSites(std::span<const etcdserverpb::Member> members,
+                                   std::span<const std::string> active);
+
+}  // namespace raftkv::tools::ctl
