@@ -5,6 +5,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "datadir/recover_request.h"
+#include "wal/wal_testing.h"
+
 namespace raftkv::start {
 namespace {
 
@@ -83,6 +86,55 @@ TEST_F(TakeoverPlanTest, ADamagedMemberOrOneWithoutASiteDoesNotTakeOver) {
   EXPECT_EQ(PlanAt(4)->nominee.name, "n5");
   members_.info[NodeId(5)].site.clear();
   EXPECT_THAT(PlanAt(5).status().message(), HasSubstr("n5 has no site"));
+}
+
+// Plays member 4, which has no leader, and all that is around it.
+class TakeoverTest : public TakeoverPlanTest, public RunningMember, public Surroundings {
+ protected:
+  MemberView View() const override { return {.membership = members_}; }
+  bool ConfirmMajority() override { return false; }
+  void TransferLeadership(NodeId /*to*/) override {}
+  void SetHold(raft::Hold /*hold*/, Index /*needed*/) override {}
+
+  StatusOr<std::vector<Peer>> Ask(const Questions& /*questions*/) override {
+    std::vector<Peer> others;
+    for (const auto& [id, peer] : running_) {
+      if (id != 4) others.push_back(peer);
+    }
+    return others;
+  }
+  Status AskToHeal(const Peer& /*cluster*/, const HealCall& /*call*/) override { return {}; }
+  int64_t WallMs() override { return now_ms_; }
+  int64_t SteadyMs() override { return now_ms_; }
+  uint64_t Random() override { return 1; }
+
+  // Returns the plan, or why it is refused.
+  std::string AskForPlan() {
+    EXPECT_TRUE(datadir::WriteTakeoverRequest(flags_.data_dir, datadir::TakeoverStep::kPlan).ok());
+    EXPECT_FALSE(takeover_.Step(View(), {.own = own_}));
+    const StatusOr<std::string> response =
+        datadir::TakeRecoverAnswer(flags_.data_dir).value_or(std::string("no response"));
+    return response.ok() ? *response : response.status().message();
+  }
+
+  int64_t now_ms_ = 1'000'000;
+  const wal::TempDir dir_{wal::TempDir::kMemory};
+  const Standing own_ = Runs(4, 20).standing.value_or(Standing());
+  const Flags flags_{.name = "n4", .data_dir = dir_.path()};
+  Takeover takeover_{flags_, this, this, nullptr};
+};
+
+TEST_F(TakeoverTest, ItRefusesWhileAnotherStandbyRestartsToTakeOver) {
+  Standing rival = Runs(5, 30).standing.value_or(Standing());
+  rival.nominee = rival.member;
+  takeover_.OnAsked(own_, rival);
+  EXPECT_THAT(AskForPlan(), HasSubstr("n5 has the newest log"));
+
+  running_.erase(5);
+  now_ms_ += 59'000;
+  EXPECT_THAT(AskForPlan(), HasSubstr("the member at u5 has just begun to take over"));
+  now_ms_ += 1000;
+  EXPECT_THAT(AskForPlan(), HasSubstr("n4 has the newest log"));
 }
 
 }  // namespace

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 
 import pytest
+from backup.copies import put_copies_back, take_copies, wait_serves, write
 from harness import releases
 from harness.auth import PASSWORD, secure
 from harness.backups import QUICK, moment, restored, series_in, values, verified, wait_backed_up
@@ -206,6 +207,58 @@ def test_a_member_that_is_healed_during_a_hold_gets_the_older_format(make_cluste
         node.binary, node.own_flags = raftkvd_of(BEFORE_RAISES), {}
     cluster.nodes[2].own_flags["initial-cluster-state"] = "existing"  # as that version needs for any replaced member
     assert len(cluster.start().nodes[2].client.get(b"larger")) == 200_000
+
+
+def start_held(cluster):
+    """Founds a cluster of one member with the last release, and upgrades it with a hold."""
+    [node] = cluster.nodes
+    node.binary = raftkvd_of(BEFORE_SLICES)
+    node.start().wait_ready()
+    wait_until(lambda: node.client.members().members[0].name, "it has published its level")
+    node.stop()
+    node.binary, node.own_flags["hold-upgrades"] = cluster.binary, "true"
+    node.start().wait_ready()
+    wait_until(lambda: node.metric("raftkv_upgrade_held") == 1, "it holds the upgrade")
+    return node
+
+
+@pytest.mark.deadline(1500)
+def test_a_rollback_during_a_hold_keeps_the_history_id(make_cluster, tmp_path):
+    """After going back, the last release would refuse the calls of members with another id."""
+    cluster = make_cluster(1, backup_to=tmp_path / "backup", **QUICK)
+    node = start_held(cluster)
+
+    def history_id():
+        node.stop()
+        meta = subprocess.check_output([BIN_DIR / "raftkv-dump", "meta", node.data_dir, "-o", "json"])
+        return json.loads(meta)["history"]["id"]
+
+    write(cluster, b"old", count=5)
+    take_copies(node)
+    revision = write(cluster, b"new")
+    before = history_id()
+    put_copies_back(node)
+    wait_serves([node.start()], b"old")
+    assert node.status().header.revision > revision
+    assert before and history_id() == before
+
+
+@pytest.mark.deadline(1500)
+def test_an_older_member_lowers_a_held_level_only_until_it_is_upgraded(make_cluster):
+    cluster = make_cluster(1)
+    node = start_held(cluster)
+    older = cluster.prepare_node("older")
+    older.binary = raftkvd_of(BEFORE_RAISES)
+    node.client.member_add(older.peer_url)
+    older.start().wait_ready()
+    wait_until(lambda: node.metric("raftkv_feature_level") == 4, "the older member lowers the level")
+    # A member publishes its record again when it starts.
+    node.stop()
+    node.start().wait_ready()
+    older.stop()
+    older.binary, older.own_flags["hold-upgrades"] = cluster.binary, "true"
+    older.start().wait_ready()
+    wait_for_level_at_all(cluster, 7)
 
 
 @pytest.mark.deadline(1500)
