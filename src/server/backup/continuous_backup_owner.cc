@@ -53,7 +53,7 @@ Status ContinuousBackup::CompareWithBackup() {
   if (!term_.load().none() && !own.ancestors.empty() && own.ancestors.front().is_rollback) {
     const auto published = datadir::PublishedHistory(own.cluster, member_->state()->Members());
     if (!published || published->id != own.id) {
-      publish_attributes_();
+      if (member_->applied().position.term == term_.load()) publish_attributes_();
       return ErrNotNow();
     }
   }

@@ -38,7 +38,7 @@ std::unique_ptr<ContinuousBackup> MemberJobs::MakeBackup(const ServerOptions& op
   if (setup_.backup_place == nullptr) return nullptr;
   return std::make_unique<ContinuousBackup>(options, setup_.backup_file_bytes, member_, executor_,
                                             setup_.backup_place, &space_, setup_.rollbacks,
-                                            [this] { record_.PublishAttributes(); });
+                                            [this] { record_.PublishAsCaughtUp(); });
 }
 
 UpkeepOptions MemberJobs::OptionsForUpkeep(const ServerOptions& options) {

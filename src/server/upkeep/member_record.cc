@@ -115,17 +115,23 @@ void MemberRecord::PublishClock(const store::ClockNote& note, Term term,
 }
 
 void MemberRecord::PublishAttributes() {
-  if (publishing_.exchange(true)) return;
-  // The raft thread calls this, and must not wait for a disk: heartbeats would be late.
-  const auto publish = [this](const Status& caught_up) {
-    executor_->RunSoon([this, caught_up] {
-      caught_up.ok() ? PublishUnlessStored() : PublishAgainUnlessStopped(caught_up);
-    });
-  };
-  if (!identity_.history->Get().id.none() && !options_.holds_upgrades) return publish(Status::Ok());
+  if (!identity_.history->Get().id.none() && !options_.holds_upgrades) return PublishAsCaughtUp();
   // This member may have named the history before a restart, and must not overwrite that. And one that
   // holds upgrades must know the cluster's present level.
-  member_->ReadBarrier(publish);
+  if (publishing_ || catching_up_.exchange(true)) return;
+  member_->ReadBarrier([this](const Status& caught_up) {
+    // The raft thread calls this, and must not wait for a disk: heartbeats would be late.
+    executor_->RunSoon([this, caught_up] {
+      const bool may_publish = caught_up.ok() && !publishing_.exchange(true);
+      catching_up_ = false;
+      if (may_publish) return PublishUnlessStored();
+      if (!caught_up.ok() && caught_up.reason() != Reason::kStopped) PublishAttributes();
+    });
+  });
+}
+
+void MemberRecord::PublishAsCaughtUp() {
+  if (!publishing_.exchange(true)) executor_->RunSoon([this] { PublishUnlessStored(); });
 }
 
 void MemberRecord::PublishAfterNewRoles(const Membership& members, Term term) {
@@ -174,7 +180,7 @@ void MemberRecord::PublishAgainUnlessStopped(const Status& status) {
 // The id is unique because only a leader that has seen none proposes one, and only in its own term.
 void MemberRecord::NameHistory(Term term) {
   ClusterHistory history = identity_.history->Get();
-  if (!history.id.none() || naming_ || publishing_ ||
+  if (!history.id.none() || naming_ || catching_up_ || publishing_ ||
       member_->feature_level() < store::kFeatureLevelOfHistories) {
     return;
   }

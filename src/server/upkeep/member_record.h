@@ -45,6 +45,9 @@ class MemberRecord {
   // Publishes the record, unless that was done before. Call it after each leader change; it tries until
   // it succeeds or the node stops.
   void PublishAttributes();
+  // Does the same without a read barrier, for a leader that has applied an entry of its own term. After a
+  // rollback, no barrier passes until the new history is published.
+  void PublishAsCaughtUp();
   // Publishes it again if the members' roles have changed, because the continuous backup takes entries only
   // up to the last command. One thread calls it regularly, while this member leads in `term`.
   void PublishAfterNewRoles(const Membership& members, Term term);
@@ -76,6 +79,7 @@ class MemberRecord {
   Executor* const executor_;
   const store::KvStore* const store_;
   Mutex level_mutex_;  // so that an older level never overwrites a newer one
+  std::atomic<bool> catching_up_{false};
   std::atomic<bool> publishing_{false};
   std::atomic<bool> must_publish_{false};  // even if the record is unchanged
   Membership roles_;                       // what PublishAfterNewRoles has seen last

@@ -1,11 +1,14 @@
 """Members come back from old copies of their disks, and act on what their peers and their backup show."""
 
+import json
 import shutil
+import subprocess
 import time
 
 import pytest
 from harness.backups import QUICK, moment, restored, use_bucket, values, wait_backed_up, wait_for_finding
 from backup.copies import finding, has_set_aside, put_copies_back, take_copies, wait_refuses, wait_serves, write
+from harness.cluster import BIN_DIR
 from harness.s3_mock import S3Mock
 from harness.tiers import assert_below
 from harness.tools import raftkvctl, run_raftkvctl, wait_for_event
@@ -138,9 +141,10 @@ def test_a_cluster_catches_up_from_its_backup(make, size):
     assert node.metric("raftkv_restored_automatically") == node.metric("raftkv_rollback_detected") == 1
 
 
-@pytest.mark.parametrize("size, on_purpose", [(1, False), (3, False), (3, True)])
-def test_a_cluster_that_keeps_old_data_begins_a_history_with_a_raised_revision(make, place, size, on_purpose):
-    cluster = make(size, **(PRODUCTION if on_purpose else {}))
+@pytest.mark.parametrize("size, on_purpose, holds", [(1, False, True), (3, False, False), (3, True, True)])
+def test_a_cluster_that_keeps_old_data_begins_a_history_with_a_raised_revision(make, place, size, on_purpose, holds):
+    # The flag stays on between upgrades, and makes a member confirm a read before it publishes its record.
+    cluster = make(size, **(PRODUCTION if on_purpose else {}), hold_upgrades=str(holds).lower())
     node = cluster.nodes[0]
     revision = roll_back(cluster, cluster.nodes)
     if on_purpose:
@@ -155,7 +159,10 @@ def test_a_cluster_that_keeps_old_data_begins_a_history_with_a_raised_revision(m
         raftkvctl([], "rollback", "accept", node.data_dir)
     finding(node, "rollback", "ok")
     raised = write(cluster, b"later", count=1)
+    node.stop()
     cluster.kill()
+    meta = subprocess.check_output([BIN_DIR / "raftkv-dump", "meta", node.data_dir, "-o", "json"])
+    assert f"history {json.loads(meta)['history']['id']}" in history.partition("rolled back from")[0]
     assert cluster.start().wait_converged() == raised and finding(node, "identity", "ok") == history
     assert restored(place) == {b"k": b"later"} and restored(place, "--to", revision) == {b"k": b"new"}
 

@@ -225,22 +225,18 @@ def start_held(cluster):
 @pytest.mark.deadline(1500)
 def test_a_rollback_during_a_hold_keeps_the_history_id(make_cluster, tmp_path):
     """After going back, the last release would refuse the calls of members with another id."""
-    cluster = make_cluster(1, backup_to=tmp_path / "backup", **QUICK)
+    place = tmp_path / "backup"
+    cluster = make_cluster(1, backup_to=place, **QUICK)
     node = start_held(cluster)
-
-    def history_id():
-        node.stop()
-        meta = subprocess.check_output([BIN_DIR / "raftkv-dump", "meta", node.data_dir, "-o", "json"])
-        return json.loads(meta)["history"]["id"]
-
     write(cluster, b"old", count=5)
     take_copies(node)
     revision = write(cluster, b"new")
-    before = history_id()
+    [before] = series_in(place)
+    node.kill()
     put_copies_back(node)
     wait_serves([node.start()], b"old")
-    assert node.status().header.revision > revision
-    assert before and history_id() == before
+    assert write(cluster, b"later", count=1) > revision + 1
+    assert [series["history"]["id"] for series in series_in(place)] == [before["history"]["id"]] * 2
 
 
 @pytest.mark.deadline(1500)
