@@ -10,11 +10,13 @@ StatusOr<ClusterHistory> ReadHistory(const NodeDirectory& directory) {
   store::Engine* const engine = directory.engine();
   RAFTKV_ASSIGN_OR_RETURN(ClusterHistory stored,
                           datadir::ReadClusterHistory(engine, directory.path()));
-  if (!stored.id.none()) return stored;
   // Damage in the state is reported by the commands that are about the state.
   const auto members = store::ReadMembers(engine->db(), engine->kv());
   if (!members.ok()) return stored;
-  return datadir::PublishedHistory(stored.cluster, *members).value_or(stored);
+  // A member stores an id or a rollback that it has learned from the log only at its next start.
+  const auto published = datadir::PublishedHistory(stored.cluster, *members);
+  return published && (stored.id.none() || FollowsRollback(stored, *published)) ? *published
+                                                                                : stored;
 }
 
 Json HistoryJson(const StatusOr<ClusterHistory>& history) {
