@@ -1,6 +1,7 @@
 // Shows a running member to the code in this folder. raftkvd and the simulator each implement it.
 #pragma once
 
+#include <map>
 #include <optional>
 #include "raft/hold.h"
 #include "start/facts.h"
@@ -21,6 +22,8 @@ struct MemberView {
   raft::Lineage lineage = {};
   bool is_contradicted = false;  // these two are as in server::ReplicaStatus
   uint64_t contradictions = 0;
+  // For the latest terms that the member has entered in this run: how long ago that was.
+  std::map<Term, int64_t> term_ages_ms = {};
 };
 
 class RunningMember {

@@ -110,7 +110,8 @@ start::MemberView RecoveryWatch::View() const {
           raft.role == raft::Role::kLeader ? raft.term : Term(),
           raft.lineage,
           raft.is_contradicted,
-          raft.contradictions};
+          raft.contradictions,
+          raft.term_times.AgesMs(std::chrono::steady_clock::now())};
 }
 
 bool RecoveryWatch::ConfirmMajority() {

@@ -327,7 +327,10 @@ void Replica::CarryOut(raft::Output output, Time now) {
   }
   if (output.append) backlog_.OnAppend(*output.append);
   ReportBacklog();
-  if (output.role) CarryOutRole(*output.role);
+  if (output.role) {
+    term_times_.OnTerm(output.role->term, now);
+    CarryOutRole(*output.role);
+  }
   if (output.role && Mutated(Mutation::kResendEarly)) SettleForwardsBefore(core_->term(), now);
   // Before the append: the leader's followers write in parallel with its own disk (thesis 10.2.1).
   for (raft::Message& message : output.send) pacer_.Add(std::move(message), now);
@@ -433,6 +436,7 @@ ReplicaStatus Replica::status() const {
   status.is_contradicted = core_->is_contradicted();
   status.contradictions = contradictions_;
   status.standbys = standbys_;
+  status.term_times = term_times_;
   status.clock = cluster_clock_;
   status.apply_lag = options_.tick * static_cast<int64_t>(backlog_.lag_ticks());
   return status;

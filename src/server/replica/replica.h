@@ -31,6 +31,7 @@
 #include "server/replica/round_pacer.h"
 #include "server/replica/send_pacer.h"
 #include "server/replica/succession.h"
+#include "server/replica/term_times.h"
 #include "store/apply_loop.h"
 #include "store/tables/cluster_clock.h"
 
@@ -89,6 +90,7 @@ struct ReplicaStatus {
   uint64_t contradictions = 0;
   // As of the last tick. Null unless this member leads and has standbys.
   std::shared_ptr<const std::vector<StandbyStatus>> standbys;
+  TermTimes term_times;
 };
 
 // Holds a client's write: an encoded command, and the function that receives its result. `done` is
@@ -369,6 +371,7 @@ class Replica {
   Time apply_due_ = Time::max();
   NodeId leader_;
   ElectionStory election_story_;
+  TermTimes term_times_{core_->term()};
   raft::RoleChange last_led_;  // the last change that named a leader
   Succession succession_;
   store::ClusterClock cluster_clock_;

@@ -56,7 +56,8 @@ start::MemberView Host::View() const {
           leads_in(),
           raft.lineage,
           raft.is_contradicted,
-          raft.contradictions};
+          raft.contradictions,
+          raft.term_times.AgesMs(process_->executor.Now())};
 }
 
 bool Host::ConfirmMajority() {
