@@ -23,6 +23,11 @@ TEST(SimBadDaysTest, FixedSeedsPassAndHaveEveryKindOfEvent) {
   EXPECT_GT(all.snapshots, 0u);
 }
 
+// A member that is alone asks nobody, so only its steps show when it set its data aside.
+TEST(SimBadDaysTest, ALoneMemberCatchesUpFromItsBackup) {
+  EXPECT_GT(ExpectBadDayToPass(328).bad_days[static_cast<size_t>(Event::kSetAside)], 0u);
+}
+
 TEST(SimBadDaysTest, FixedSeedsPassWithOldCopies) {
   RunSummary all;
   for (uint64_t seed = 1; seed <= 20; ++seed)

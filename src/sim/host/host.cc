@@ -88,9 +88,10 @@ Status Host::Start() {
   start::Starter starter(this, this, options);
   while (!process_->started) {
     RAFTKV_ASSIGN_OR_RETURN(process_->started, starter.Step());
+    // A later step removes the files that say why a database was set aside.
+    NoticeDatabase();
     if (!process_->started) Sleep(start::Starter::kPauseMs);
   }
-  NoticeDatabase();
   if (truth_.get() == broken) throw Violation(name_ + " runs a database that has lost CURRENT");
   truth_->may_refuse_start = false;
   world_->histories->OnOpened(*this, data(), truth_.get());
