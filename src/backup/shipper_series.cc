@@ -173,6 +173,8 @@ Status Shipper::FindSeries(const store::AppliedRecord& applied) {
              at_.next.value());
     return Status::Ok();
   }
+  // A round may stall for long. The successor's snapshot can then have replaced the log that `applied` is of.
+  if (source_->is_deposed()) return {Code::kCancelled, "this member no longer leads"};
   RAFTKV_RETURN_IF_ERROR(BeginSeries(applied, std::move(label)));
   if (is_lost) at_.mark.label.lost_ms = kLostJustNow;
   if (has_others) {

@@ -70,6 +70,19 @@ TEST(Shipper, ADeposedLeaderBeginsNoSeriesBecauseOfItsSuccessorsCopy) {
   EXPECT_EQ(s.CountSeries(), 1u);
 }
 
+TEST(Shipper, ADeposedLeaderBeginsNoSeriesBecauseASnapshotHasReplacedItsLog) {
+  Shipping s;
+  s.Put();
+  s.Copy();
+  const store::AppliedRecord before_stall = s.applied;
+  s.Put();
+  s.first = Index(3);
+  s.has_lost_leadership = true;
+  Shipper stalled(s.options, &s.place, &s);
+  EXPECT_EQ(stalled.Ship(before_stall).code(), Code::kCancelled);
+  EXPECT_EQ(stalled.series(), "");
+}
+
 TEST(Shipper, AnIdleLeaderMakesTwoRequestsInEachQuietPeriodAndShipsAWriteAtOnce) {
   Shipping s;
   s.options.quiet_ms = 60;

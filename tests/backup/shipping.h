@@ -38,6 +38,7 @@ struct Shipping final : ShipperSource, raft::LogReader {
   }
   raft::Lineage lineage() const override { return terms; }
   StatusOr<Index> CatchUp() override { return applied.position.index; }
+  bool is_deposed() const override { return has_lost_leadership; }
   uint64_t Random() override { return ++unique; }
   Status Read(Index from, Index to, uint64_t bytes_max, std::vector<Entry>* out) const override {
     for (uint64_t bytes = 0; from <= to && bytes <= bytes_max; ++from) {
@@ -135,6 +136,7 @@ struct Shipping final : ShipperSource, raft::LogReader {
   std::string peer_url = "http://a:2380";
   std::vector<Entry> entries;
   Index first{1};
+  bool has_lost_leadership = false;
   store::AppliedRecord applied;
   uint64_t clock_ms = 1;
   uint64_t unique = 0;
