@@ -106,6 +106,7 @@ Status Host::RunMember() {
   NodeObserver* const observer =
       plan.node.is_timed || plan.has_old_copies ? &nobody : &truth_->cluster->checker;
   RAFTKV_RETURN_IF_ERROR(node.Open({started, &started->data}, observer, this));
+  runs_since = world_->now();
   if (auto record = wal::FirstStart::OfStarted(SimNode::kFirstStart, node.env()); record.ok()) {
     process_->first_start = *std::move(record);
     process_->founder = process_->first_start.get();

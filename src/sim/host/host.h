@@ -88,6 +88,7 @@ class Host final : private start::StartHost,
   uint64_t clock_set_back_at = 0;  // these two are from World::NewId
   uint64_t clock_set_forward_at = 0;
   uint64_t paused_until = 0;
+  uint64_t runs_since = 0;
   uint64_t slow_until = 0;   // the time until which its disk is slow
   bool is_cut_off = false;   // from all other machines, but not from clients or the backup
   bool disk_failed = false;  // an operation has failed since the start

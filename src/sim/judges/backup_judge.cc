@@ -52,15 +52,22 @@ void BackupJudge::CheckUpload(const Host& host, const std::string& path, const s
   if (world_->is_traced()) world_->Trace(host.name() + " uploads " + path);
   const Checker& checker = host.cluster()->checker;
   const raft::Core& core = host.node.core();
+  const std::set<NodeId>& voters = core.membership().voters;
+  // If all voters are new, only a note from the former leader tells this member from a clone. One that has
+  // just started may have had none.
+  const auto may_know = [&](const Series& other) {
+    return world_->now() - host.runs_since > 2 * kSecond ||
+           std::ranges::find_first_of(voters, other.voters) != voters.end();
+  };
   const auto continues = [&](const auto& other) {
-    return other.second.history == host.history_id() && other.second.site == host.site() &&
-           other.second.had_copy && other.second.end >= core.first_index() &&
-           other.second.end <= core.applied();
+    return may_know(other.second) && other.second.history == host.history_id() &&
+           other.second.site == host.site() && other.second.had_copy &&
+           other.second.end >= core.first_index() && other.second.end <= core.applied();
   };
   if (!series_.contains(SeriesOf(path)) && std::ranges::any_of(series_, continues)) {
     throw Violation(host.name() + " begins a new series, although its log continues one");
   }
-  const Series& series =
+  Series& series =
       series_.try_emplace(SeriesOf(path), Series{host.cluster(), host.history_id(), host.site()})
           .first->second;
   if (series.cluster != host.cluster()) throw Violation("histories mix in the backup: " + path);
@@ -73,6 +80,7 @@ void BackupJudge::CheckUpload(const Host& host, const std::string& path, const s
                                   entry.index.value(), entry.term.value()));
     }
   } else if (const auto mark = ParsePath<backup::MarkName>(path)) {
+    series.voters = voters;
     const Index command = checker.LastCommand(mark->index);
     // A new series begins with the last command only if the log still has it.
     if (series.end.none() ? command < core.first_index() : command <= series.end) return;

@@ -41,6 +41,7 @@ class BackupJudge {
     std::map<std::string, Index> copies;
     uint64_t last_write = 0;  // that could ever be restored from it
     bool had_copy = false;
+    std::set<NodeId> voters;  // when a mark was last uploaded
 
     // Returns the last entry that can be restored, or none.
     Index Reach() const;
