@@ -69,7 +69,8 @@ def test_switches_under_load_with_crashes(make_cluster):
     with Workload(cluster, 67, writers=2, readers=1) as workload:
         for site, voters, standbys, other in (("west", west, east, "east"), ("east", east, west, "west")):
             workload.wait_acked(50, 60)
-            raftkvctl(cluster.nodes, "site", "switch", site, PATIENT, timeout_s=120)
+            done = run_raftkvctl(cluster.nodes, "site", "switch", site, PATIENT, timeout_s=120)
+            assert done.returncode == 0 and b"Warning" not in done.stderr, done
             victim = rng.choice(voters)
             victim.kill()
             workload.wait_acked(50, 60)
@@ -97,7 +98,7 @@ def test_a_site_that_is_not_ready_is_refused_and_its_lag_is_shown(make_cluster):
     assert "n6 does not respond" in raftkvctl(east, "site", "switch", "west", code=1)
     assert cluster.leader() in east
     done = run_raftkvctl(east, "site", "switch", "west", "--force", PATIENT)
-    assert done.returncode == 0 and b"Warning" not in done.stderr, done
+    assert done.returncode == 0 and b"only two members vote" in done.stderr, done
     west[2].start()
     wait_for_roles(west, east, "west", "east")
 

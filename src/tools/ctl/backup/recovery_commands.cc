@@ -142,13 +142,14 @@ int AskForTakeover(const Output& output, const std::string& data_dir, datadir::T
                             : "the node has not responded, and nothing was changed. It may be "
                               "starting, or run an older version; see its log");
     }
-    return Fail(output, kTakeOver,
-                has_ended
-                    ? "outcome unknown: the node has ended, and may take over at its next "
-                      "start. Start it, and see raftkvctl site list"
-                    : "outcome unknown: the takeover may still be under way, for example if "
-                      "it reads a large backup. See the members' logs, and raftkvctl site list",
-                kExitUnknown);
+    return Fail(
+        output, kTakeOver,
+        has_ended
+            ? "outcome unknown: the node has ended. Another member may be taking over, or this "
+              "one may at its next start. Start it, and see raftkvctl site list"
+            : "outcome unknown: the takeover may still be under way, for example if "
+              "it reads a large backup. See the members' logs, and raftkvctl site list",
+        kExitUnknown);
   }
   if (!answer->ok()) return Fail(output, kTakeOver, answer->status().message());
   *output.out << **answer << std::flush;

@@ -10,10 +10,10 @@
 
 namespace raftkv::tools::ctl {
 
-// Warns if `promoted` is the only voter of its site, which was a standby until then.
+// Warns if `promoted` is the only voter of its site, whose other members are still standbys.
 std::string WarningAboutLoneVoter(std::span<const etcdserverpb::Member> members, uint64_t promoted);
 
-// Warns if the `active` sites have too few members to keep a quorum after the loss of one.
+// Warns if the `active` sites have too few voters to keep a quorum after the loss of one.
 std::string WarningAboutSmallSites(std::span<const etcdserverpb::Member> members,
                                    std::span<const std::string> active);
 
