@@ -42,7 +42,7 @@ class ShipperSource {
   virtual uint64_t Random() = 0;
   // Returns the applied index after a new read barrier, or none if time stands still during a call.
   virtual StatusOr<Index> CatchUp() { return Index(); }
-  // Returns whether this member has lost its leadership since the present call of the shipper began.
+  // Returns whether this member no longer leads in the term in which it began the round.
   virtual bool is_deposed() const { return false; }
   // Returns the series of this history that this member has ever seen in the place.
   virtual std::set<std::string> seen_series() const { return {}; }

@@ -173,7 +173,7 @@ Status Shipper::FindSeries(const store::AppliedRecord& applied) {
              at_.next.value());
     return Status::Ok();
   }
-  // A round may stall for long. The successor's snapshot can then have replaced the log that `applied` is of.
+  // A round may stall for long. By then the successor's snapshot may have replaced this member's log.
   if (source_->is_deposed()) return {Code::kCancelled, "this member no longer leads"};
   RAFTKV_RETURN_IF_ERROR(BeginSeries(applied, std::move(label)));
   if (is_lost) at_.mark.label.lost_ms = kLostJustNow;

@@ -85,8 +85,7 @@ class ContinuousBackup final : private backup::ShipperSource {
   Membership membership() const override { return *member_->status().membership; }
   uint64_t Random() override;
   StatusOr<Index> CatchUp() override;
-  // A member that stops hands over on purpose, and then ships its last writes.
-  bool is_deposed() const override { return !stopping_ && member_->leads_in() != term_.load(); }
+  bool is_deposed() const override { return member_->leads_in() != term_.load(); }
   std::set<std::string> seen_series() const override { return seen_.Of(history().id); }
   backup::Site site() const override;
   raft::Lineage lineage() const override { return member_->status().lineage; }
