@@ -22,8 +22,8 @@ struct MemberView {
   raft::Lineage lineage = {};
   bool is_contradicted = false;  // these two are as in server::ReplicaStatus
   uint64_t contradictions = 0;
-  // For the latest terms that the member has entered in this run: how long ago that was.
-  std::map<Term, int64_t> term_ages_ms = {};
+  // For the latest terms that the member has entered in this run: when that was, by its own clock.
+  std::map<Term, int64_t> terms_entered_ms = {};
 };
 
 class RunningMember {

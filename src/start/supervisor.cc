@@ -299,10 +299,9 @@ void Supervisor::NoteWork(const MemberView& view) {
   }
   FindLastWrite(recovered_, view.first, recovered_.kv_store->applied().position, note_, &own);
   // After an outage, a write's stamp seems too old until the leader has corrected the calendar.
-  const int64_t wall_ms = world_->WallMs();
-  const std::map<Term, int64_t> ages_ms = member_->View().term_ages_ms;
-  if (const auto age = ages_ms.find(own.last_write.term); age != ages_ms.end())
-    own.worked_ms = std::max(own.worked_ms, wall_ms - age->second);
+  const std::map<Term, int64_t> entered_ms = member_->View().terms_entered_ms;
+  if (const auto entered = entered_ms.find(own.last_write.term); entered != entered_ms.end())
+    own.worked_ms = std::max(own.worked_ms, entered->second);
   // A time in the future comes from a wrong clock, and would outlast every later recovery.
   own.worked_ms = std::min(own.worked_ms, world_->WallMs());
   {

@@ -111,7 +111,7 @@ start::MemberView RecoveryWatch::View() const {
           raft.lineage,
           raft.is_contradicted,
           raft.contradictions,
-          raft.term_times.AgesMs(std::chrono::steady_clock::now())};
+          raft.term_times.entered_ms()};
 }
 
 bool RecoveryWatch::ConfirmMajority() {

@@ -63,6 +63,7 @@ void Replica::Work(Time now, uint64_t wall_ms) {
   CatchUpTicks(now);
   succession_.Work(now);
   PaceCatchUp(now);
+  term_times_.OnTerm(core_->term(), static_cast<int64_t>(wall_ms));
   // A new leader, and its first commit, set requests free that should not wait for the next turn.
   for (bool again = true; again;) {
     const auto before = std::pair(last_led_, settled_term_);
@@ -327,10 +328,7 @@ void Replica::CarryOut(raft::Output output, Time now) {
   }
   if (output.append) backlog_.OnAppend(*output.append);
   ReportBacklog();
-  if (output.role) {
-    term_times_.OnTerm(output.role->term, now);
-    CarryOutRole(*output.role);
-  }
+  if (output.role) CarryOutRole(*output.role);
   if (output.role && Mutated(Mutation::kResendEarly)) SettleForwardsBefore(core_->term(), now);
   // Before the append: the leader's followers write in parallel with its own disk (thesis 10.2.1).
   for (raft::Message& message : output.send) pacer_.Add(std::move(message), now);

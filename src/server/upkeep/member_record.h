@@ -45,8 +45,8 @@ class MemberRecord {
   // Publishes the record, unless that was done before. Call it after each leader change; it tries until
   // it succeeds or the node stops.
   void PublishAttributes();
-  // Does the same without a read barrier, for a leader that has applied an entry of its own term. After a
-  // rollback, no barrier passes until the new history is published.
+  // Does the same without a read barrier, because none passes after a rollback until the new history is
+  // published. The caller must know that the applied state is recent enough.
   void PublishAsCaughtUp();
   // Publishes it again if the members' roles have changed, because the continuous backup takes entries only
   // up to the last command. One thread calls it regularly, while this member leads in `term`.

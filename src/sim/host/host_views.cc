@@ -57,7 +57,7 @@ start::MemberView Host::View() const {
           raft.lineage,
           raft.is_contradicted,
           raft.contradictions,
-          raft.term_times.AgesMs(process_->executor.Now())};
+          raft.term_times.entered_ms()};
 }
 
 bool Host::ConfirmMajority() {

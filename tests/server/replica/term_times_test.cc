@@ -8,17 +8,16 @@ namespace raftkv::server {
 namespace {
 
 TEST(TermTimesTest, OnlyTheFirstSightOfATermOfThisRunCounts) {
-  const auto at = [](int second) { return TermTimes::Time() + std::chrono::seconds(second); };
   TermTimes times(Term(3));
-  times.OnTerm(Term(3), at(1));
+  times.OnTerm(Term(3), 1000);
   const TermTimes copy = times;
-  times.OnTerm(Term(5), at(2));
-  times.OnTerm(Term(5), at(3));
-  EXPECT_EQ(times.AgesMs(at(10)), (std::map<Term, int64_t>{{Term(5), 8000}}));
-  EXPECT_TRUE(copy.AgesMs(at(10)).empty());
+  times.OnTerm(Term(5), 2000);
+  times.OnTerm(Term(5), 3000);
+  EXPECT_EQ(times.entered_ms(), (std::map<Term, int64_t>{{Term(5), 2000}}));
+  EXPECT_TRUE(copy.entered_ms().empty());
 
-  for (uint64_t term = 6; term <= 100; ++term) times.OnTerm(Term(term), at(10));
-  EXPECT_EQ(times.AgesMs(at(10)).begin()->first, Term(85));
+  for (uint64_t term = 6; term <= 100; ++term) times.OnTerm(Term(term), 4000);
+  EXPECT_EQ(times.entered_ms().begin()->first, Term(85));
 }
 
 }  // namespace
