@@ -42,6 +42,10 @@ std::optional<ClusterHistory> PublishedHistory(ClusterId cluster,
   return newest;
 }
 
+bool AdoptsPublished(const ClusterHistory& own, const ClusterHistory& published) {
+  return own.id.none() || FollowsRollback(own, published);
+}
+
 void AddIdHolders(std::span<const etcdserverpb::Member> members, ClusterHistory* history) {
   if (history->origin != HistoryOrigin::kRestored || history->id.none()) return;
   for (const etcdserverpb::Member& member : members) {

@@ -23,6 +23,10 @@ Status WriteClusterHistory(store::Engine* engine, const ClusterHistory& history)
 std::optional<ClusterHistory> PublishedHistory(ClusterId cluster,
                                                std::span<const etcdserverpb::Member> members);
 
+// Returns whether a member of `own` takes the history that was published: it has no id yet, or the
+// published one follows from a rollback.
+bool AdoptsPublished(const ClusterHistory& own, const ClusterHistory& published);
+
 // Adds those of `members` to `id_holders` that have published the id.
 void AddIdHolders(std::span<const etcdserverpb::Member> members, ClusterHistory* history);
 

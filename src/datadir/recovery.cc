@@ -30,7 +30,7 @@ Status RecoverHistory(store::Engine* engine, const RecoveryOptions& options,
   RAFTKV_ASSIGN_OR_RETURN(recovered->history,
                           ReadClusterHistory(engine, options.data_dir, options.env));
   auto named = PublishedHistory(engine->identity().cluster, recovered->published);
-  if (named && (recovered->history.id.none() || FollowsRollback(recovered->history, *named))) {
+  if (named && AdoptsPublished(recovered->history, *named)) {
     recovered->history = *std::move(named);
     recovered->has_learned_history = true;
   }

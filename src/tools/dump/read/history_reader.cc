@@ -15,8 +15,7 @@ StatusOr<ClusterHistory> ReadHistory(const NodeDirectory& directory) {
   if (!members.ok()) return stored;
   // A member stores an id or a rollback that it has learned from the log only at its next start.
   const auto published = datadir::PublishedHistory(stored.cluster, *members);
-  return published && (stored.id.none() || FollowsRollback(stored, *published)) ? *published
-                                                                                : stored;
+  return published && datadir::AdoptsPublished(stored, *published) ? *published : stored;
 }
 
 Json HistoryJson(const StatusOr<ClusterHistory>& history) {

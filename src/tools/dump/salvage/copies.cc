@@ -8,6 +8,7 @@
 #include <fmt/core.h>
 
 #include "common/coding.h"
+#include "datadir/history_record.h"
 #include "etcd/bolt_format.h"
 #include "etcd/database.h"
 #include "store/files/database_copy.h"
@@ -69,8 +70,7 @@ Status ReadPublishedHistory(Remains* copy) {
                                                    &newest);
                                return Status::Ok();
                              }));
-  if (newest && (copy->history.id.none() || FollowsRollback(copy->history, *newest)))
-    copy->history = *newest;
+  if (newest && datadir::AdoptsPublished(copy->history, *newest)) copy->history = *newest;
   return Status::Ok();
 }
 
