@@ -141,10 +141,9 @@ def test_a_cluster_catches_up_from_its_backup(make, size):
     assert node.metric("raftkv_restored_automatically") == node.metric("raftkv_rollback_detected") == 1
 
 
-@pytest.mark.parametrize("size, on_purpose, holds", [(1, False, True), (3, False, False), (3, True, True)])
-def test_a_cluster_that_keeps_old_data_begins_a_history_with_a_raised_revision(make, place, size, on_purpose, holds):
-    # The flag stays on between upgrades, and makes a member confirm a read before it publishes its record.
-    cluster = make(size, **(PRODUCTION if on_purpose else {}), hold_upgrades=str(holds).lower())
+@pytest.mark.parametrize("size, on_purpose", [(1, False), (3, False), (3, True)])
+def test_a_cluster_that_keeps_old_data_begins_a_history_with_a_raised_revision(make, place, size, on_purpose):
+    cluster = make(size, **(PRODUCTION if on_purpose else {}))
     node = cluster.nodes[0]
     revision = roll_back(cluster, cluster.nodes)
     if on_purpose:
@@ -159,12 +158,22 @@ def test_a_cluster_that_keeps_old_data_begins_a_history_with_a_raised_revision(m
         raftkvctl([], "rollback", "accept", node.data_dir)
     finding(node, "rollback", "ok")
     raised = write(cluster, b"later", count=1)
-    node.stop()
     cluster.kill()
-    meta = subprocess.check_output([BIN_DIR / "raftkv-dump", "meta", node.data_dir, "-o", "json"])
-    assert f"history {json.loads(meta)['history']['id']}" in history.partition("rolled back from")[0]
     assert cluster.start().wait_converged() == raised and finding(node, "identity", "ok") == history
     assert restored(place) == {b"k": b"later"} and restored(place, "--to", revision) == {b"k": b"new"}
+
+
+def test_a_member_that_holds_upgrades_serves_after_a_rollback_and_the_dump_names_its_history(make):
+    """With the flag, a member confirms a read before it publishes its record, and a rollback delays all reads."""
+    cluster = make(1, hold_upgrades="true")
+    [node] = cluster.nodes
+    revision = roll_back(cluster, [node])
+    wait_serves([node.start()], b"old")
+    assert write(cluster, b"later", count=1) > revision + 1
+    history = finding(node, "identity", "ok", "rolled back from")
+    node.stop()
+    meta = subprocess.check_output([BIN_DIR / "raftkv-dump", "meta", node.data_dir, "-o", "json"])
+    assert f"history {json.loads(meta)['history']['id']}" in history.partition("rolled back from")[0]
 
 
 @pytest.mark.parametrize("choice", [None, "accept", "reject"])
