@@ -178,7 +178,7 @@ void ChooseJobs(Rng* rng, Plan* plan) {
   flags.backup.lag_ms = rng->Between(1500, 4000);
   flags.backup.full_every_ms = rng->Between(3000, 15'000);
   flags.backup.retention_ms = rng->Between(4000, 12'000);
-  // Operators leave this on between upgrades. It changes when a member publishes its record.
+  // Operators leave this on between upgrades. It makes members confirm a read before they publish.
   flags.holds_upgrades = plan->seed % 3 == 0;
   plan->start.restore.backup_lag_ms = static_cast<int64_t>(flags.backup.lag_ms);
 }

@@ -1,5 +1,5 @@
-// Remembers when a member entered its latest terms. Their entries arrived after that, whatever their stamps
-// say: the cluster's clock stands still while a member is down. It has no threads and no clock.
+// Remembers when a member entered each of its latest terms. A term's entries arrived after that time, even if
+// their stamps are older because the cluster's clock stood still in an outage. It has no threads and no clock.
 #pragma once
 
 #include <cstdint>

@@ -53,8 +53,8 @@ void BackupJudge::CheckUpload(const Host& host, const std::string& path, const s
   const Checker& checker = host.cluster()->checker;
   const raft::Core& core = host.node.core();
   const std::set<NodeId>& voters = core.membership().voters;
-  // If all voters are new, only a note from the former leader tells this member from a clone. One that has
-  // just started may have had none.
+  // If all voters are new, this member needs a note from the former leader to know that it is no clone.
+  // A member that has just started may not have received one.
   const auto may_know = [&](const Series& other) {
     return world_->now() - host.runs_since > 2 * kSecond ||
            std::ranges::find_first_of(voters, other.voters) != voters.end();

@@ -109,10 +109,10 @@ int RecoverStopped(const Output& output, const std::vector<std::string>& directo
 
 // The node asks the other members twice, and starts again in between.
 constexpr std::chrono::seconds kAnswerPatience(60);
-// While it starts again, it does not hold the directory's lock for a moment.
+// The node releases the directory's lock for a moment when it restarts.
 constexpr std::chrono::seconds kRestartPatience(10);
 
-// Also gives up once no node has run in the directory for `absence_max`.
+// Returns nothing after kAnswerPatience, or once no node has run in the directory for `absence_max`.
 std::optional<StatusOr<std::string>> AwaitAnswer(const std::string& data_dir,
                                                  std::chrono::seconds absence_max) {
   const auto began = std::chrono::steady_clock::now();

@@ -1,4 +1,4 @@
-// Words the warnings after a change that is allowed, but leaves a cluster with sites fragile.
+// Makes the warnings for changes of sites that are allowed, but leave the cluster easier to stop.
 // Every function returns one line, or "" if there is nothing to say.
 #pragma once
 
