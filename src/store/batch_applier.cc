@@ -17,6 +17,7 @@
 #include "store/records/session_limits.h"
 #include "store/records/shared_calendar.h"
 #include "store/tables/session_answer.h"
+#include "store/validate.h"
 
 namespace raftkv::store {
 namespace {
@@ -70,7 +71,7 @@ BatchApplier::BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* l
       writer_(engine->db(), engine->kv(), live, leases, before.revision, batch, slices, changes),
       lease_applier_(leases, &writer_, &applied_),
       rights_applier_(std::move(auth), leases, &applied_),
-      copy_applier_(engine->db(), &writer_, &lease_applier_, &applied_) {
+      copy_applier_(engine->db(), &writer_, &lease_applier_, &applied_, &cluster->copy) {
   writer_.AllowApartValues(may_keep_values_apart);
 }
 
@@ -196,7 +197,28 @@ void BatchApplier::Transact(bool answer_wanted, const Function& write, ApplyResu
   }
 }
 
+bool BatchApplier::WouldSpoilCopy(const Command& command) {
+  switch (command.type) {
+    case CommandType::kPut:
+    case CommandType::kDeleteRange:
+    case CommandType::kLeaseGrant:
+    case CommandType::kLeaseRevoke:
+      return true;
+    case CommandType::kTxn:
+      return !IsReadOnly(Parse<etcdserverpb::TxnRequest>(command));
+    case CommandType::kRaiseRevision:
+      // A recovered cluster serves nothing until its own raise is applied.
+      return Parse<raftkvpb::RaiseCommand>(command).restored_at() == 0;
+    default:
+      return false;
+  }
+}
+
 void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResult* result) {
+  if (copy_applier_.is_read_only() && WouldSpoilCopy(command)) {
+    result->status = ErrReadOnlyCopy();
+    return;
+  }
   switch (command.type) {
     case CommandType::kPut:
       ExecutePut(command, answer_wanted, result);
@@ -276,6 +298,14 @@ void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResu
       if (request == nullptr) break;
       auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
       SetStatus(copy_applier_.Copy(*request, response), result);
+      break;
+    }
+    case CommandType::kProtectCopy: {
+      const auto* request = ParseAllowed<raftkvpb::ProtectCopyRequest>(command, result);
+      if (request == nullptr) break;
+      auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
+      response->mutable_header()->set_revision(writer_.begin_revision());
+      SetStatus(copy_applier_.Protect(request->source()), result);
       break;
     }
     case CommandType::kRule: {

@@ -73,6 +73,8 @@ class BatchApplier {
 
  private:
   void ApplyCommand(const Command& command, bool awaited, ApplyResult* result);
+  // Returns whether a read-only copy must refuse the command.
+  bool WouldSpoilCopy(const Command& command);
   void Execute(const Command& command, bool answer_wanted, ApplyResult* result);
   template <typename Request, typename Response>
   void Write(const Command& command, bool answer_wanted,

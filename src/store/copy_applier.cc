@@ -48,9 +48,14 @@ Status ValidateCopy(const raftkvpb::CopyRequest& request) {
   return Status::Ok();
 }
 
+Status ErrReadOnlyCopy() {
+  return {Code::kFailedPrecondition,
+          "raftkv: this cluster is a read-only copy; write to its source, or switch over with "
+          "'raftkvctl migrate'"};
+}
+
 Status CopyApplier::Copy(const raftkvpb::CopyRequest& request,
                          etcdserverpb::CompactionResponse* response) {
-  RAFTKV_RETURN_IF_ERROR(LoadMark());
   RAFTKV_RETURN_IF_ERROR(CheckMayCopy(request));
   if (request.after() == writer_->begin_revision()) {
     RAFTKV_RETURN_IF_ERROR(request.part() != 0 ? StorePart(request) : AppendAll(request));
@@ -59,14 +64,13 @@ Status CopyApplier::Copy(const raftkvpb::CopyRequest& request,
   return Status::Ok();
 }
 
-Status CopyApplier::LoadMark() {
-  if (std::exchange(is_mark_loaded_, true)) return Status::Ok();
-  std::string record;
-  const rocksdb::Status found = db_->Get({}, writer_->kv(), CopyMarkKey(), &record);
-  if (found.IsNotFound()) return Status::Ok();
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(found, "kv: read the mark of a migration"));
-  RAFTKV_ASSIGN_OR_RETURN(mark_, DecodeCopyMark(CopyMarkKey(), record));
-  return Status::Ok();
+Status CopyApplier::Protect(uint64_t source) {
+  raftkvpb::CopyRequest request;
+  request.set_source(source);
+  RAFTKV_RETURN_IF_ERROR(CheckMayCopy(request));
+  CopyMark mark = mark_.value_or(CopyMark{source, writer_->begin_revision()});
+  mark.is_read_only = true;
+  return StoreMark(mark);
 }
 
 Status CopyApplier::CheckMayCopy(const raftkvpb::CopyRequest& request) const {
@@ -95,7 +99,7 @@ Status CopyApplier::StorePart(const raftkvpb::CopyRequest& request) {
   RAFTKV_RETURN_IF_ERROR(
       FromRocksDb(writer_->batch()->Put(writer_->kv(), CopyPartKey(number), record),
                   "kv: store a part of a revision"));
-  return StoreMark(CopyMark{request.source(), request.after(), number});
+  return StoreMark(CopyMark{request.source(), request.after(), number, is_read_only()});
 }
 
 StatusOr<const raftkvpb::CopiedRevision*> CopyApplier::ReadPart(uint32_t number) {
@@ -126,8 +130,8 @@ Status CopyApplier::AppendAll(const raftkvpb::CopyRequest& request) {
     etcdserverpb::LeaseGrantResponse unused;
     (void)leases_->Grant(lease, &unused);  // it fails only if the lease exists
   }
-  return StoreMark(request.finish() ? std::nullopt
-                                    : std::optional(CopyMark{request.source(), reached}));
+  if (request.finish()) return StoreMark(std::nullopt);
+  return StoreMark(CopyMark{request.source(), reached, /*parts=*/0, is_read_only()});
 }
 
 Status CopyApplier::Append(const raftkvpb::CopiedRevision& revision, uint32_t parts_before,

@@ -1,4 +1,4 @@
-// Applies the command by which `raftkvctl migrate` appends the revisions of another cluster.
+// Applies the commands by which `raftkvctl migrate` appends the revisions of another cluster.
 #pragma once
 
 #include <cstdint>
@@ -22,21 +22,27 @@ inline constexpr uint32_t kCopyPartsMax = 512;
 // Checks a request by the rules that need no state.
 Status ValidateCopy(const raftkvpb::CopyRequest& request);
 
+Status ErrReadOnlyCopy();
+
 // The apply thread owns this object, which lives for one batch.
 class CopyApplier {
  public:
-  // `applied` is kept up to date.
-  CopyApplier(rocksdb::DB* db, BatchWriter* writer, LeaseApplier* leases, AppliedRecord* applied)
-      : db_(db), writer_(writer), leases_(leases), applied_(applied) {}
+  // `applied` and `mark` are kept up to date.
+  CopyApplier(rocksdb::DB* db, BatchWriter* writer, LeaseApplier* leases, AppliedRecord* applied,
+              std::optional<CopyMark>* mark)
+      : db_(db), writer_(writer), leases_(leases), applied_(applied), mark_(*mark) {}
 
   // `request` must be valid, and must live as long as the writer.
   Status Copy(const raftkvpb::CopyRequest& request, etcdserverpb::CompactionResponse* response);
+
+  // Makes the copy of the cluster `source` read-only until it is finished.
+  Status Protect(uint64_t source);
+  bool is_read_only() const { return mark_ && mark_->is_read_only; }
 
   // Returns whether the batch has changes whose predecessors the source had compacted away.
   bool has_gaps() const { return has_gaps_; }
 
  private:
-  Status LoadMark();
   Status CheckMayCopy(const raftkvpb::CopyRequest& request) const;
   Status StorePart(const raftkvpb::CopyRequest& request);
   StatusOr<const raftkvpb::CopiedRevision*> ReadPart(uint32_t number);
@@ -50,8 +56,7 @@ class CopyApplier {
   BatchWriter* const writer_;
   LeaseApplier* const leases_;
   AppliedRecord* const applied_;
-  bool is_mark_loaded_ = false;
-  std::optional<CopyMark> mark_;
+  std::optional<CopyMark>& mark_;
   std::map<uint32_t, const raftkvpb::CopiedRevision*> parts_of_batch_;
   raftkvpb::CopiedRevision part_read_;  // the last one that came from the disk
   bool has_gaps_ = false;

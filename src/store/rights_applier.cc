@@ -34,6 +34,7 @@ template Status RightsApplier::Check(const Command&, const etcdserverpb::LeaseRe
 template Status RightsApplier::Check(const Command&, const rights::Change&) const;
 template Status RightsApplier::Check(const Command&, const raftkvpb::RaiseCommand&) const;
 template Status RightsApplier::Check(const Command&, const raftkvpb::CopyRequest&) const;
+template Status RightsApplier::Check(const Command&, const raftkvpb::ProtectCopyRequest&) const;
 template Status RightsApplier::Check(const Command&, const raftkvpb::RuleChange&) const;
 
 Status RightsApplier::CheckLease(const Rights& rights, int64_t id) const {

@@ -274,6 +274,8 @@ Status ValidateCommand(std::string_view payload) {
       RAFTKV_ASSIGN_OR_RETURN(const auto copy, ParseBody<raftkvpb::CopyRequest>(command));
       return ValidateCopy(copy);
     }
+    case CommandType::kProtectCopy:
+      return ParseBody<raftkvpb::ProtectCopyRequest>(command).status();
     case CommandType::kRule: {
       RAFTKV_ASSIGN_OR_RETURN(const auto change, ParseBody<raftkvpb::RuleChange>(command));
       return ValidateRuleChange(change);

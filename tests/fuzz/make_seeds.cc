@@ -18,6 +18,7 @@
 #include "store/records/alarm.h"
 #include "store/records/auth.h"
 #include "store/records/command.h"
+#include "store/records/copy_mark.h"
 #include "store/records/lease.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
@@ -177,6 +178,7 @@ Seeds Commands() {
   const store::Caller caller{"user", 300};
   return {
       {"rule", store::EncodeCommand(CommandType::kRule, 7, {}, rule.SerializeAsString())},
+      {"protect_copy", store::EncodeCommand(CommandType::kProtectCopy, 7, {}, "\x08\x07")},
       {"raise_revision",
        store::EncodeCommand(CommandType::kRaiseRevision, 7, {}, raise.SerializeAsString())},
       {"put_by_user",
@@ -236,6 +238,7 @@ std::map<std::string, std::pair<std::string, std::string>> KvRecords() {
   raftkvpb::Rule rule;
   rule.mutable_quota()->set_prefix("a/");
   rule.mutable_quota()->set_max_keys(300);
+  kv["copy_mark"] = {store::CopyMarkKey(), store::EncodeCopyMark({7, 9, 1, true})};
   kv["rule"] = {store::RuleKey(rule), store::EncodeRuleRecord(rule)};
   const std::string lease_key = store::LeaseKey(-3);
   kv["lease"] = {lease_key, store::EncodeLeaseRecord(

@@ -277,7 +277,8 @@ TEST(AgedStore, EveryKindOfRecordAndCommandTakesPart) {
   for (int number = 1; number < UINT8_MAX; ++number) {
     const auto type = static_cast<CommandType>(number);
     // A store that has a past of its own refuses a copy.
-    if (type == CommandType::kCopy || CommandTypeName(type) == CommandTypeName({})) continue;
+    if (type == CommandType::kCopy || type == CommandType::kProtectCopy) continue;
+    if (CommandTypeName(type) == CommandTypeName({})) continue;
     EXPECT_TRUE(aged.tried().contains(type)) << CommandTypeName(type) << " is not tried";
   }
 }

@@ -68,7 +68,7 @@ TEST(Command, RefusesWhatItDoesNotKnow) {
   };
   EXPECT_EQ(with(0, 2), Code::kCorruption);  // version
   EXPECT_EQ(with(1, 0), Code::kCorruption);  // type
-  EXPECT_EQ(with(1, 16), Code::kCorruption);
+  EXPECT_EQ(with(1, 17), Code::kCorruption);
   EXPECT_EQ(with(18, 4), Code::kCorruption);  // flags
   EXPECT_EQ(with(19, 0), Code::kCorruption);  // empty client
   EXPECT_EQ(with(21, 0), Code::kCorruption);  // sequence 0
@@ -143,7 +143,8 @@ TEST(Command, UsersNeedFeatureLevel4) {
   EXPECT_EQ(level(CommandType::kRaiseRevision, Caller{}), 5u);
   EXPECT_EQ(level(CommandType::kCopy, Caller{}), 6u);
   EXPECT_EQ(level(CommandType::kRule, Caller{}), 9u);
-  EXPECT_EQ(FeatureLevelOf("\x01\x10"), kFeatureLevel + 1) << "a type of a later version";
+  EXPECT_EQ(level(CommandType::kProtectCopy, Caller{}), 11u);
+  EXPECT_EQ(FeatureLevelOf("\x01\x11"), kFeatureLevel + 1) << "a type of a later version";
   EXPECT_EQ(FeatureLevelOf(""), kFeatureLevel + 1);
 }
 

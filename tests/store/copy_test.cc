@@ -58,6 +58,47 @@ TEST(CopyCommand, IsRefusedOnceAnybodyElseHasWritten) {
   EXPECT_EQ(node.Apply(CommandType::kCopy, CopyAfter(3)).status.code(), Code::kFailedPrecondition);
 }
 
+TEST(CopyCommand, AProtectedCopyRefusesOtherWritesUntilItIsFinished) {
+  TestNode node;
+  raftkvpb::ProtectCopyRequest protect;
+  protect.set_source(7);
+  etcdserverpb::TxnRequest txn;
+  etcdserverpb::PutRequest* const put = txn.add_failure()->mutable_request_put();
+  put->set_key("stray");
+  node.Append(CommandType::kProtectCopy, protect);
+  node.Append(CommandType::kPut, *put);
+  EXPECT_EQ(node.ApplyPending().back().status, ErrReadOnlyCopy()) << "in the same batch";
+
+  raftkvpb::CopyRequest part = CopyAfter(1);
+  part.set_part(1);
+  *part.mutable_part_changes() = CopiedPut(2, "j");
+  ASSERT_TRUE(node.Apply(CommandType::kCopy, part).status.ok());
+  raftkvpb::CopyRequest request = CopyAfter(1);
+  *request.add_revisions() = CopiedPut(2, "k");
+  ASSERT_TRUE(node.Apply(CommandType::kCopy, request).status.ok());
+  node.Restart();
+  etcdserverpb::DeleteRangeRequest deletion;
+  deletion.set_key("k");
+  etcdserverpb::LeaseGrantRequest grant;
+  grant.set_id(1);
+  grant.set_ttl(5);
+  raftkvpb::RaiseCommand raise;
+  raise.set_revision(100);
+  node.Append(CommandType::kTxn, txn);
+  node.Append(CommandType::kDeleteRange, deletion);
+  node.Append(CommandType::kLeaseGrant, grant);
+  node.Append(CommandType::kRaiseRevision, raise);
+  for (const ApplyResult& result : node.ApplyPending()) EXPECT_EQ(result.status, ErrReadOnlyCopy());
+  EXPECT_EQ(HeaderRevision(node.Apply(CommandType::kTxn, etcdserverpb::TxnRequest())), 2);
+
+  raftkvpb::CopyRequest last = CopyAfter(2);
+  last.set_finish(true);
+  node.Append(CommandType::kCopy, last);
+  node.Append(CommandType::kProtectCopy, protect);  // too late, and must not stop the clients
+  node.Append(CommandType::kPut, *put);
+  EXPECT_EQ(HeaderRevision(node.ApplyPending().back()), 3);
+}
+
 TEST(CopyCommand, PartsMakeOneRevisionInBatchesOfAnySize) {
   std::map<std::string, std::string> first;
   for (const size_t batch : {1, 2, 0}) {

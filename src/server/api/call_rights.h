@@ -196,6 +196,8 @@ struct Right<raftkvpb::RaiseRequest> : RootOnly {};
 template <>
 struct Right<raftkvpb::CopyRequest> : RootOnly {};
 template <>
+struct Right<raftkvpb::ProtectCopyRequest> : RootOnly {};
+template <>
 struct Right<raftkvpb::AtRequest> : AnyUser {};
 template <>
 struct Right<raftkvpb::TimesRequest> : AnyUser {};

@@ -301,6 +301,7 @@ Methods NodeApi::MakeMethods() {
       Unary("/raftkvpb.Activity/Limits", {}, kRead, &activity_, &ActivityApi::Limits),
       Unary("/raftkvpb.Revisions/Raise", {}, kChange, &revisions_, &RevisionApi::Raise),
       Unary("/raftkvpb.Revisions/Copy", {}, kChange, &revisions_, &RevisionApi::Copy),
+      Unary("/raftkvpb.Revisions/ProtectCopy", {}, kChange, &revisions_, &RevisionApi::ProtectCopy),
       Unary("/raftkvpb.Revisions/At", {"raftkv/at"}, kRead, &revisions_, &RevisionApi::At),
       Unary("/raftkvpb.Revisions/Times", {"raftkv/times"}, kRead, &revisions_, &RevisionApi::Times),
       Unary("/raftkvpb.Rules/Change", {"raftkv/rules/change"}, kChange, &rules_, &RulesApi::Change),

@@ -39,6 +39,11 @@ void RevisionApi::Copy(raftkvpb::CopyRequest request, const RequestContext& cont
   path_->Submit(store::CommandType::kCopy, request, context, std::move(done));
 }
 
+void RevisionApi::ProtectCopy(raftkvpb::ProtectCopyRequest request, const RequestContext& context,
+                              Done<etcdserverpb::CompactionResponse> done) {
+  path_->Submit(store::CommandType::kProtectCopy, request, context, std::move(done));
+}
+
 void RevisionApi::At(raftkvpb::AtRequest request, const RequestContext& /*context*/,
                      Done<raftkvpb::AtResponse> done) {
   const auto read = [this, time_ms = request.time_ms()]() -> StatusOr<raftkvpb::AtResponse> {

@@ -22,6 +22,8 @@ class RevisionApi {
              Done<etcdserverpb::CompactionResponse> done);
   void Copy(raftkvpb::CopyRequest request, const RequestContext& context,
             Done<etcdserverpb::CompactionResponse> done);
+  void ProtectCopy(raftkvpb::ProtectCopyRequest request, const RequestContext& context,
+                   Done<etcdserverpb::CompactionResponse> done);
   // These two are linearizable reads.
   void At(raftkvpb::AtRequest request, const RequestContext& context,
           Done<raftkvpb::AtResponse> done);

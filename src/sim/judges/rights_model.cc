@@ -102,6 +102,7 @@ Status RightsModel::Judge(const store::Command& command, const LeaseKeys& lease_
     case CommandType::kAuth:
     case CommandType::kRaiseRevision:
     case CommandType::kCopy:
+    case CommandType::kProtectCopy:
     case CommandType::kRule:
       needs_root = true;
       break;

@@ -21,7 +21,7 @@ Status BadCommand(const std::string& what) { return {Code::kCorruption, "command
 
 bool IsKnownType(uint8_t type) {
   return type >= static_cast<uint8_t>(CommandType::kPut) &&
-         type <= static_cast<uint8_t>(CommandType::kRule);
+         type <= static_cast<uint8_t>(CommandType::kProtectCopy);
 }
 
 }  // namespace
@@ -58,6 +58,8 @@ std::string_view CommandTypeName(CommandType type) {
       return "copy";
     case CommandType::kRule:
       return "rule";
+    case CommandType::kProtectCopy:
+      return "protect_copy";
   }
   return "unknown";
 }
@@ -104,6 +106,7 @@ uint32_t FeatureLevelOf(std::string_view payload) {
   if (type == static_cast<uint8_t>(CommandType::kRaiseRevision)) return kFeatureLevelOfRaise;
   if (type == static_cast<uint8_t>(CommandType::kCopy)) return kFeatureLevelOfCopy;
   if (type == static_cast<uint8_t>(CommandType::kRule)) return kFeatureLevelOfRules;
+  if (type == static_cast<uint8_t>(CommandType::kProtectCopy)) return kFeatureLevelOfProtection;
   const bool has_caller =
       payload.size() > kFlagsOffset && (payload[kFlagsOffset] & kCallerFlag) != 0;
   if (has_caller || type == static_cast<uint8_t>(CommandType::kAuth)) return kFeatureLevelOfAuth;

@@ -12,7 +12,8 @@
 //            for kAlarm etcdserverpb.AlarmRequest, for kSessionLimits two varints
 //            (session_limits.h), for kLeaseExpire and kLeaseCheckpoint the lists of lease.h, for
 //            kAuth raftkv.rights.Change, for kRaiseRevision raftkvpb.RaiseCommand, for kCopy
-//            raftkvpb.CopyRequest, for kRule raftkvpb.RuleChange
+//            raftkvpb.CopyRequest, for kRule raftkvpb.RuleChange, for kProtectCopy
+//            raftkvpb.ProtectCopyRequest
 #pragma once
 
 #include <cstddef>
@@ -43,6 +44,7 @@ enum class CommandType : uint8_t {
   kRaiseRevision = 13,    // skips revisions and compacts, after a restore or for a migration
   kCopy = 14,             // appends revisions of another cluster, for a migration
   kRule = 15,             // sets or removes a quota, or a limit on a client
+  kProtectCopy = 16,      // makes an unfinished copy read-only for clients
 };
 
 std::string_view CommandTypeName(CommandType type);
@@ -60,6 +62,7 @@ std::string_view CommandTypeName(CommandType type);
 //   8  the same; members apply a large entry in bounded memory.
 //   9  kRule.
 //  10  the same; a configuration may have sites and leader priorities.
+//  11  kProtectCopy.
 inline constexpr uint32_t kFeatureLevelOfLeases = 3;
 inline constexpr uint32_t kFeatureLevelOfAuth = 4;
 inline constexpr uint32_t kFeatureLevelOfRaise = 5;
@@ -69,7 +72,8 @@ inline constexpr uint32_t kFeatureLevelOfHistories = 7;
 inline constexpr uint32_t kFeatureLevelOfSlices = 8;
 inline constexpr uint32_t kFeatureLevelOfRules = 9;
 inline constexpr uint32_t kFeatureLevelOfSites = 10;
-inline constexpr uint32_t kFeatureLevel = 10;
+inline constexpr uint32_t kFeatureLevelOfProtection = 11;
+inline constexpr uint32_t kFeatureLevel = 11;
 
 // Returns the lowest feature level at which a member can apply this encoded command. It is above
 // kFeatureLevel for a type that this version does not know.

@@ -5,6 +5,11 @@
 #include "store/records/record_frame.h"
 
 namespace raftkv::store {
+namespace {
+
+constexpr std::string_view kReadOnlyFlag = "\x01";
+
+}  // namespace
 
 std::string CopyMarkKey() { return {kCopyKind}; }
 
@@ -14,6 +19,7 @@ std::string EncodeCopyMark(const CopyMark& mark) {
   AppendVarint(&record, mark.source);
   AppendVarint(&record, static_cast<uint64_t>(mark.revision));
   AppendVarint(&record, mark.parts);
+  if (mark.is_read_only) record += kReadOnlyFlag;
   SealRecord(CopyMarkKey(), &record);
   return record;
 }
@@ -25,10 +31,11 @@ StatusOr<CopyMark> DecodeCopyMark(std::string_view key, std::string_view bytes) 
   uint64_t revision = 0;
   uint64_t parts = 0;
   if (!ConsumeVarint(&body, &source) || !ConsumeVarint(&body, &revision) ||
-      !ConsumeVarint(&body, &parts) || !body.empty()) {
+      !ConsumeVarint(&body, &parts) || (!body.empty() && body != kReadOnlyFlag)) {
     return BadRecord(key, "the mark of a migration is malformed");
   }
-  return CopyMark{source, static_cast<int64_t>(revision), static_cast<uint32_t>(parts)};
+  return CopyMark{source, static_cast<int64_t>(revision), static_cast<uint32_t>(parts),
+                  body == kReadOnlyFlag};
 }
 
 std::string CopyPartKey(uint32_t number) {

@@ -1,7 +1,8 @@
 // Encodes and decodes the records of an unfinished copy of another cluster. After the header that all
 // records have (mvcc.h):
 //
-//   "i"             the mark: varint source, varint revision, varint number of parts
+//   "i"             the mark: varint source, varint revision, varint number of parts, and the byte 1
+//                   if the copy is read-only
 //   "i" number(4)   a part of the next revision: raftkvpb.CopiedRevision
 #pragma once
 
@@ -18,6 +19,7 @@ struct CopyMark {
   // How far the copy has come. If the store is further, a client has written to it.
   int64_t revision = 0;
   uint32_t parts = 0;
+  bool is_read_only = false;
 };
 
 std::string CopyMarkKey();

@@ -43,6 +43,11 @@ StatusOr<ClusterState> ReadClusterState(rocksdb::DB* db, const FamilyHandle& kv)
     RAFTKV_RETURN_IF_ERROR(FromRocksDb(dated, "kv: read the calendar"));
     RAFTKV_ASSIGN_OR_RETURN(state.calendar, DecodeCalendarRecord(bytes));
   }
+  const rocksdb::Status marked = db->Get(rocksdb::ReadOptions(), kv.get(), CopyMarkKey(), &bytes);
+  if (!marked.IsNotFound()) {
+    RAFTKV_RETURN_IF_ERROR(FromRocksDb(marked, "kv: read the mark of a migration"));
+    RAFTKV_ASSIGN_OR_RETURN(state.copy, DecodeCopyMark(CopyMarkKey(), bytes));
+  }
   const BoundedIterator it(db, kv.get(), std::string(1, kAlarmKind + 1));
   for (it->Seek(std::string(1, kAlarmKind)); it->Valid(); it->Next()) {
     const std::string_view key(it->key().data(), it->key().size());

@@ -15,6 +15,7 @@
 #include "rpc.pb.h"
 #include "store/engine/engine.h"
 #include "store/records/calendar.h"
+#include "store/records/copy_mark.h"
 
 namespace raftkv::store {
 
@@ -43,6 +44,8 @@ struct ClusterState {
   Calendar calendar;
   // Each change makes a new object. ReadClusterState never leaves this null.
   std::shared_ptr<const Rules> rules;
+  // Set during a migration. Only the apply thread needs it, so its changes are not published.
+  std::optional<CopyMark> copy;
   // What members have published. ReadClusterState leaves this to ReadMembers.
   std::map<NodeId, etcdserverpb::Member> members;
 

@@ -80,6 +80,10 @@ Json Describe(const raftkvpb::CopyRequest& copy, const DescribeOptions&) {
   return {{"op", "copy"}, {"after", copy.after()}, {"revision", last}};
 }
 
+Json Describe(const raftkvpb::ProtectCopyRequest& request, const DescribeOptions&) {
+  return {{"op", "protect-copy"}, {"source", IdText(request.source())}};
+}
+
 Json Describe(const etcdserverpb::Member& member, const DescribeOptions&) {
   Json json{{"op", "member-attributes"}, {"member", IdText(member.id())}, {"name", member.name()}};
   json["client_urls"] = Json::array();
@@ -239,6 +243,8 @@ StatusOr<Json> DescribeBody(const store::Command& command, const DescribeOptions
       return ParseAndDescribe<rights::Change>(command.body, options);
     case store::CommandType::kRule:
       return ParseAndDescribe<raftkvpb::RuleChange>(command.body, options);
+    case store::CommandType::kProtectCopy:
+      return ParseAndDescribe<raftkvpb::ProtectCopyRequest>(command.body, options);
     case store::CommandType::kCopy:
       return ParseAndDescribe<raftkvpb::CopyRequest>(command.body, options);
     case store::CommandType::kRaiseRevision:
@@ -305,6 +311,7 @@ std::string OpText(const Json& op) {
   std::string out = name;
   if (name == "auth") return AuthText(op);
   if (name == "rule") return RuleText(op);
+  if (name == "protect-copy") return name + " of cluster " + op["source"].get<std::string>();
   if (name == "txn") {
     return out + " if " + op["compares"].dump() + " compares hold " + OpsText(op["success"]) +
            " else " + OpsText(op["failure"]);

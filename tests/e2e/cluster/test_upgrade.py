@@ -55,7 +55,7 @@ def restart_each(nodes, binary, workload, rng):
         workload.wait_acked(100)
 
 
-LEVEL = 10  # kFeatureLevel in src/store/records/command.h
+LEVEL = 11  # kFeatureLevel in src/store/records/command.h
 
 
 @pytest.mark.deadline(1500)

@@ -287,6 +287,8 @@ const Expectation kExpectations[] = {
      "raftkv: the revision can't be raised above -1"},
     {"raftkvpb.Revisions/Copy", "leases {}", kNobody, kDenied,
      "raftkv: a copied lease needs an id and a valid TTL"},
+    {"raftkvpb.Revisions/ProtectCopy", "", kNobody, kDenied,
+     "raftkv: the cluster has revisions of its own"},
     {"raftkvpb.Revisions/At", "", kNobody, kNoTimes, kNoTimes},
     {"raftkvpb.Activity/Recent", "subject: CLIENTS", kNobody, "", ""},
     {"raftkvpb.Activity/Recent", "subject: EVENTS", kNobody, kDenied, ""},

@@ -16,7 +16,8 @@ constexpr char kLeases[] = "leases";
 
 // A key's newest version comes first. What can't be decoded is reported by who checks versions.
 void LeaseCheck::AddData(std::string_view key, std::string_view record) {
-  if (applied_.leases_granted == 0 || store::DataPrefixOf(key) == last_prefix_) return;
+  const bool may_have_leases = applied_.leases_granted > 0 || awaits_leases_;
+  if (!may_have_leases || store::DataPrefixOf(key) == last_prefix_) return;
   std::string user_key;
   store::Revision revision;
   store::DataRecord data;
@@ -73,7 +74,7 @@ void LeaseCheck::EndPass() {
   std::set_difference(attached_.begin(), attached_.end(), leases_.begin(), leases_.end(),
                       std::back_inserter(missing));
   for (const int64_t id : missing) {
-    if (!complete_) break;
+    if (!complete_ || awaits_leases_) break;
     Problem(store::LeaseKey(id),
             "keys are attached to lease " + ctl::LeaseIdText(id) + ", which does not exist",
             "they stay until somebody deletes them");

@@ -28,6 +28,8 @@ class LeaseCheck {
   void AddLease(std::string_view key, std::string_view record);
   // Says that some records could not be read. Missing ones are then not reported.
   void Incomplete() { complete_ = false; }
+  // Says that the state is an unfinished copy, which gets its leases only at the end.
+  void AwaitsLeases() { awaits_leases_ = true; }
   // Says that all records were passed.
   void EndPass();
 
@@ -46,6 +48,7 @@ class LeaseCheck {
   Findings* const findings_;
   bool complete_ = true;
   bool second_pass_ = false;
+  bool awaits_leases_ = false;
 
   std::string last_prefix_;        // the prefix of the last data key passed
   uint64_t keys_ = 0;              // the number of attached keys

@@ -13,6 +13,7 @@
 #include "store/engine/kv_kinds.h"
 #include "store/mvcc/whole_records.h"
 #include "store/records/alarm.h"
+#include "store/records/copy_mark.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
 #include "store/records/record_kinds.h"
@@ -150,6 +151,7 @@ class KvVerifier {
         rights_(applied, kv_->GetName(), findings) {}
 
   void Run() {
+    if (IsUnfinishedCopy(engine_)) leases_.AwaitsLeases();
     ReadAll();
     versions_.EndPass();
     sessions_.EndPass();
@@ -382,6 +384,11 @@ void VerifyKv(store::Engine* engine, Findings* findings) {
   KvVerifier(engine, applied.ok() ? *applied : store::AppliedRecord(), findings).Run();
   CheckValuesKeptApart(engine, applied.ok() ? applied->layout : store::ValueLayout::kInline,
                        findings);
+}
+
+bool IsUnfinishedCopy(store::Engine* engine) {
+  std::string record;
+  return engine->db()->Get({}, engine->kv().get(), store::CopyMarkKey(), &record).ok();
 }
 
 }  // namespace raftkv::tools::dump

@@ -15,4 +15,7 @@ namespace raftkv::tools::dump {
 // can't be read is reported and skipped.
 void VerifyKv(store::Engine* engine, Findings* findings);
 
+// Returns whether `raftkvctl migrate` is still copying another cluster into this state.
+bool IsUnfinishedCopy(store::Engine* engine);
+
 }  // namespace raftkv::tools::dump

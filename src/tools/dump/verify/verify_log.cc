@@ -87,6 +87,9 @@ Status CheckCommand(std::string_view payload) {
     case store::CommandType::kRule:
       parses = Parses<raftkvpb::RuleChange>(command.body);
       break;
+    case store::CommandType::kProtectCopy:
+      parses = Parses<raftkvpb::ProtectCopyRequest>(command.body);
+      break;
     case store::CommandType::kCopy:
       parses = Parses<raftkvpb::CopyRequest>(command.body);
       break;

@@ -19,6 +19,7 @@
 #include "store/records/lease.h"
 #include "store/records/mvcc.h"
 #include "store/tables/auth_reader.h"
+#include "tools/dump/verify/verify_kv.h"
 #include "tools/support/progress.h"
 #include "wal/entry_codec.h"
 #include "wal/keys.h"
@@ -38,12 +39,13 @@ struct Change {
   etcdserverpb::PutRequest put;
   etcdserverpb::DeleteRangeRequest del;
   bool ends_auth = false;    // turned authentication off, if it was on
+  bool ends_copy = false;    // finished a migration, whose copy may have been read-only
   size_t revisions_max = 1;  // at most so many, when there may be any
   int64_t raises_to = 0;     // the revision that it may have raised the store to
 };
 
-// `may_refuse`: authentication may have been on when it was applied, so that it may have been
-// refused.
+// `may_refuse`: it may have been refused, because authentication was on or the store was a
+// read-only copy.
 StatusOr<Change> ChangeOf(const wal::EntryView& entry, bool may_refuse) {
   Change change;
   if (entry.kind != EntryKind::kCommand) return change;
@@ -75,6 +77,7 @@ StatusOr<Change> ChangeOf(const wal::EntryView& entry, bool may_refuse) {
     case store::CommandType::kSessionLimits:
     case store::CommandType::kLeaseGrant:
     case store::CommandType::kLeaseCheckpoint:
+    case store::CommandType::kProtectCopy:
     case store::CommandType::kRule:
       break;
     case store::CommandType::kAuth: {
@@ -92,6 +95,7 @@ StatusOr<Change> ChangeOf(const wal::EntryView& entry, bool may_refuse) {
     case store::CommandType::kCopy: {
       raftkvpb::CopyRequest copy;
       parsed = parse(&copy);
+      change.ends_copy = copy.finish();
       if (!copy.revisions().empty()) change.raises_to = copy.revisions().rbegin()->revision();
       break;
     }
@@ -129,7 +133,7 @@ class WindowVerifier {
     index_ = store::OpenIterator(engine->db(), kv_.get(), options);
     log_ = store::OpenIterator(engine->db(), engine->raft_log(), options);
     const StatusOr<store::AuthState> auth = store::ReadAuthState(engine->db(), kv_);
-    had_auth_ = !auth.ok() || auth->enabled();
+    may_refuse_ = !auth.ok() || auth->enabled() || IsUnfinishedCopy(engine);
   }
 
   void Run(const LogBounds& bounds) {
@@ -145,11 +149,11 @@ class WindowVerifier {
       const StatusOr<wal::EntryView> entry =
           wal::DecodeEntryView(index, log_->value().ToStringView());
       if (!entry.ok()) return Stopped(index);
-      const StatusOr<Change> change = ChangeOf(*entry, had_auth_);
+      const StatusOr<Change> change = ChangeOf(*entry, may_refuse_);
       if (!change.ok()) return Stopped(index);
       // What came before a raise is compacted, and contradicts nothing.
       if (candidates_.contains(change->raises_to)) break;
-      had_auth_ = had_auth_ || change->ends_auth;
+      may_refuse_ = may_refuse_ || change->ends_auth || change->ends_copy;
       if (!GoBackOver(index, *change)) return;
       if (candidates_.size() > kCandidatesMax) return Stopped(index);
     }
@@ -244,7 +248,7 @@ class WindowVerifier {
   const store::AppliedRecord applied_;
   Findings* const findings_;
   std::set<int64_t> candidates_;
-  bool had_auth_ = false;  // authentication may have been on so far
+  bool may_refuse_ = false;  // see ChangeOf
   std::unique_ptr<rocksdb::Iterator> index_;
   std::unique_ptr<rocksdb::Iterator> log_;
 };
