@@ -32,12 +32,17 @@ class Kubernetes:
         self._port = free_port()
         self._token = secrets.token_hex(16)
         self._processes = []
+        self._write_files()
 
     def start(self):
-        self._write_files()
+        self.start_api_server(self.cluster)
+        self.start_controllers()
+        return self
+
+    def start_api_server(self, store, *flags):
         key = self._dir / "accounts.key"
         self._spawn(
-            "kube-apiserver", "--etcd-servers=" + ",".join(f"http://{node.address}" for node in self.cluster.nodes),
+            "kube-apiserver", "--etcd-servers=" + ",".join(f"http://{node.address}" for node in store.nodes),
             "--bind-address=127.0.0.1", f"--secure-port={self._port}", "--advertise-address=127.0.0.1",
             "--endpoint-reconciler-type=none",  # which refuses a loopback address
             "--service-cluster-ip-range=10.96.0.0/24", f"--cert-dir={self._dir}",
@@ -45,10 +50,9 @@ class Kubernetes:
             "--service-account-issuer=https://localhost", f"--service-account-key-file={key}",
             f"--service-account-signing-key-file={key}", f"--encryption-provider-config={self._dir}/encryption",
             "--etcd-compaction-interval=0",  # tests compact when they mean to
-            "--disable-admission-plugins=StorageObjectInUseProtection")  # no controller would release the claims
+            "--disable-admission-plugins=StorageObjectInUseProtection",  # no controller would release the claims
+            *flags)
         wait_until(self._is_ready, "the API server is ready", 180, 1)
-        self.start_controllers()
-        return self
 
     def start_controllers(self):
         self._spawn("kube-controller-manager", f"--kubeconfig={self._config}", "--leader-elect=false",
@@ -60,7 +64,8 @@ class Kubernetes:
         manager.wait()
 
     def close(self):
-        for process in self._processes:
+        while self._processes:
+            process = self._processes.pop()
             process.kill()
             process.wait()
 

@@ -1,4 +1,4 @@
-# Everything but main, so that tests can reach it. The gRPC client is compiled in the same unit, which
+# Everything but main and migrate, so that tests can reach it. The gRPC client is compiled in the same unit, which
 # saves reading gRPC's headers once more.
 raftkv_library(raftkv_ctl
   SOURCES admin_cli.cc auth_cli.cc auth_commands.cc call.cc certificate_directory.cc certs_cli.cc child_process.cc
@@ -11,9 +11,7 @@ raftkv_library(raftkv_ctl
           ../client/advice.cc ../client/client.cc ../client/connection_problem.cc ../client/login.cc
           ../client/password.cc ../client/range_reader.cc ../client/retry_policy.cc ../client/tls_flags.cc
           ../client/watch_client.cc
-          migrate/accounts.cc migrate/change_feed.cc migrate/lease_mirror.cc migrate/migrate_cli.cc migrate/migration.cc
-          migrate/compare.cc migrate/exact_copy.cc migrate/late_leases.cc migrate/revision_writer.cc
-          migrate/rewrite.cc migrate/source_snapshot.cc migrate/side.cc monitor/doctor.cc monitor/history_findings.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
+          monitor/doctor.cc monitor/history_findings.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
           monitor/disk_doctor.cc monitor/disk_trial.cc
           backup/backup_cli.cc backup/backup_commands.cc backup/backup_source.cc backup/recovery_commands.cc
           member_set.cc
@@ -29,8 +27,17 @@ raftkv_library(raftkv_ctl
           raftkv_etcd raftkv_store raftkv_wal raftkv_tls raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
 target_compile_options(raftkv_ctl PRIVATE ${RAFTKV_TOOL_CODE})
 
+raftkv_library(raftkv_migrate
+  SOURCES migrate/accounts.cc migrate/change_feed.cc migrate/compare.cc migrate/exact_copy.cc migrate/follower.cc
+          migrate/late_leases.cc migrate/lease_mirror.cc migrate/lease_renewer.cc migrate/live_comparison.cc
+          migrate/migrate_cli.cc migrate/migration.cc migrate/own_leases.cc migrate/revision_writer.cc
+          migrate/rewrite.cc migrate/side.cc migrate/source_snapshot.cc migrate/trial_monitor.cc
+          migrate/trial_report.cc migrate/txn_writer.cc migrate/way_back.cc
+  DEPENDS raftkv_ctl)
+target_compile_options(raftkv_migrate PRIVATE ${RAFTKV_TOOL_CODE})
+
 raftkv_binary(raftkvctl
   SOURCES main.cc
-  DEPENDS raftkv_ctl)
+  DEPENDS raftkv_migrate)
 target_compile_definitions(raftkvctl PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 target_compile_options(raftkvctl PRIVATE ${RAFTKV_TOOL_CODE})

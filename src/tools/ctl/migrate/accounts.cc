@@ -1,5 +1,7 @@
 #include "tools/ctl/migrate/accounts.h"
 
+#include <algorithm>
+#include <cstring>
 #include <fstream>
 
 #include "common/errors/reason.h"
@@ -51,6 +53,16 @@ Status CopyRole(const std::string& name, const rights::Role& role, Side* target)
   return Status::Ok();
 }
 
+Status GrantRoles(const std::string& name, const rights::User& user, Side* target) {
+  for (const std::string& role : user.roles()) {
+    etcdserverpb::AuthUserGrantRoleRequest grant;
+    grant.set_user(name);
+    grant.set_role(role);
+    RAFTKV_RETURN_IF_ERROR(target->Call(&AuthStub::UserGrantRole, grant).status());
+  }
+  return Status::Ok();
+}
+
 Status CopyUser(const std::string& name, const rights::User& user, bool has_hashes,
                 const Passwords& passwords, Side* target, std::ostream* out) {
   etcdserverpb::AuthUserAddRequest add;
@@ -73,13 +85,63 @@ Status CopyUser(const std::string& name, const rights::User& user, bool has_hash
          << " has a random password now; set one with 'raftkvctl user passwd'\n";
   }
 
-  for (const std::string& role : user.roles()) {
-    etcdserverpb::AuthUserGrantRoleRequest grant;
-    grant.set_user(name);
-    grant.set_role(role);
-    RAFTKV_RETURN_IF_ERROR(target->Call(&AuthStub::UserGrantRole, grant).status());
+  return GrantRoles(name, user, target);
+}
+
+// Returns those of `present` that must be deleted: they are not wanted, or can't be changed in place.
+etcd::Accounts ObsoleteAccounts(const etcd::Accounts& wanted, etcd::Accounts present) {
+  std::erase_if(present.roles, [&](const auto& role) {
+    const auto other = wanted.roles.find(role.first);
+    return other != wanted.roles.end() &&
+           other->second.SerializeAsString() == role.second.SerializeAsString();
+  });
+  std::erase_if(present.users, [&](const auto& user) {
+    const auto other = wanted.users.find(user.first);
+    return other != wanted.users.end() &&
+           other->second.password_hash().empty() == user.second.password_hash().empty();
+  });
+  present.users.erase("root");
+  return present;
+}
+
+// `present` is null if the side lacks the user, who then gets a random password.
+Status MirrorUser(const std::string& name, const rights::User& wanted, const rights::User* present,
+                  Side* side) {
+  if (present == nullptr) {
+    etcdserverpb::AuthUserAddRequest add;
+    add.set_name(name);
+    add.mutable_options()->set_no_password(wanted.password_hash().empty());
+    if (!wanted.password_hash().empty()) add.set_password(NewClientId());
+    RAFTKV_RETURN_IF_ERROR(UnlessItExists(side->Call(&AuthStub::UserAdd, add).status()));
+    return GrantRoles(name, wanted, side);
   }
-  return Status::Ok();
+  for (const std::string& role : present->roles()) {
+    if (std::count(wanted.roles().begin(), wanted.roles().end(), role) > 0) continue;
+    etcdserverpb::AuthUserRevokeRoleRequest revoke;
+    revoke.set_name(name);
+    revoke.set_role(role);
+    const Status status = side->Call(&AuthStub::UserRevokeRole, revoke).status();
+    if (status.reason() != Reason::kRoleNotGranted) RAFTKV_RETURN_IF_ERROR(status);
+  }
+  return GrantRoles(name, wanted, side);
+}
+
+// Returns false if the user got a random password instead.
+StatusOr<bool> MirrorPassword(const std::string& name, const std::string& hash,
+                              const Passwords& passwords, Side* side) {
+  RAFTKV_ASSIGN_OR_RETURN(const auto status, side->Call(&etcdserverpb::Maintenance::Stub::Status,
+                                                        etcdserverpb::StatusRequest()));
+  // An older etcd would ignore the hash, and set an empty password.
+  const bool takes_hash = strverscmp(status.version().c_str(), "3.5") >= 0;
+  etcdserverpb::AuthUserChangePasswordRequest request;
+  request.set_name(name);
+  if (takes_hash) {
+    request.set_hashedpassword(ToBase64(hash));
+  } else {
+    request.set_password(passwords.contains(name) ? passwords.at(name) : NewClientId());
+  }
+  RAFTKV_RETURN_IF_ERROR(side->Call(&AuthStub::UserChangePassword, request).status());
+  return takes_hash || passwords.contains(name);
 }
 
 // Makes the changes of CopyAccounts in memory, by raftkv's rules.
@@ -146,6 +208,26 @@ StatusOr<etcd::Accounts> AskForAccounts(Side* side) {
   return accounts;
 }
 
+// etcd 3.4 has no call for this, but a failed login tells.
+StatusOr<bool> NeedsLogin(Side* side) {
+  const Status refusal =
+      side->Call(&AuthStub::Authenticate, etcdserverpb::AuthenticateRequest()).status();
+  if (refusal.reason() == Reason::kAuthNotEnabled) return false;
+  if (refusal.ok() || refusal.reason() == Reason::kAuthFailed) return true;
+  return refusal;
+}
+
+Status CheckNeedsLoginToo(Side* side) {
+  RAFTKV_ASSIGN_OR_RETURN(const bool needs_login, NeedsLogin(side));
+  if (needs_login) return Status::Ok();
+  const bool is_target = side->name() == "target";
+  return InvalidArgument(std::string(is_target ? "the source" : "the target") +
+                         " needs a login, but the " + side->name() +
+                         " would show the data without one; there, run 'raftkvctl user add root' "
+                         "and 'raftkvctl auth enable', then use " +
+                         (is_target ? "--to-user" : "--from-user"));
+}
+
 Status CheckAccountsCanBeCopied(const etcd::Accounts& accounts, const Passwords& passwords) {
   constexpr size_t kBcryptBytesMax = 72;
   for (const auto& [name, password] : passwords) {
@@ -204,6 +286,34 @@ Status CopyAccounts(const etcd::Accounts& accounts, bool has_hashes, const Passw
   *out << "copied " << accounts.users.size() << " users and " << accounts.roles.size()
        << " roles\n";
   return Status::Ok();
+}
+
+StatusOr<std::string> MirrorAccounts(const etcd::Accounts& wanted, const etcd::Accounts& present,
+                                     const Passwords& passwords, Side* side) {
+  const etcd::Accounts obsolete = ObsoleteAccounts(wanted, present);
+  RAFTKV_RETURN_IF_ERROR(DeleteAccounts(obsolete, side));
+  for (const auto& [name, role] : wanted.roles) {
+    if (present.roles.contains(name) && !obsolete.roles.contains(name)) continue;
+    RAFTKV_RETURN_IF_ERROR(CopyRole(name, role, side));
+  }
+  std::string warnings;
+  for (const auto& [name, user] : wanted.users) {
+    const bool exists = present.users.contains(name) && !obsolete.users.contains(name);
+    const rights::User* const before = exists ? &present.users.at(name) : nullptr;
+    RAFTKV_RETURN_IF_ERROR(MirrorUser(name, user, before, side));
+    if (user.password_hash() == (exists ? before->password_hash() : "")) continue;
+    if (exists && name == "root") {  // a change would end this program's login
+      warnings += "user root keeps its own password at the " + side->name() + "\n";
+      continue;
+    }
+    RAFTKV_ASSIGN_OR_RETURN(const bool is_copied,
+                            MirrorPassword(name, user.password_hash(), passwords, side));
+    if (is_copied) continue;
+    warnings +=
+        "warning: user " + QuoteText(name) + " has a random password at the " + side->name() +
+        ", because etcd 3.4 takes no hashes; list it in --passwords, or set it after going back\n";
+  }
+  return warnings;
 }
 
 }  // namespace raftkv::tools::ctl

@@ -18,6 +18,11 @@ StatusOr<Passwords> ReadPasswords(const std::string& path);
 // Returns the users and roles that etcd's API shows, which is without passwords.
 StatusOr<etcd::Accounts> AskForAccounts(Side* side);
 
+// Returns whether authentication is on.
+StatusOr<bool> NeedsLogin(Side* side);
+// Returns an error if authentication is off at a side that is to get protected data.
+Status CheckNeedsLoginToo(Side* side);
+
 // Returns an error if CopyAccounts would fail.
 Status CheckAccountsCanBeCopied(const etcd::Accounts& accounts, const Passwords& passwords);
 // Returns an error if the target has users or roles other than root. Those could get rights to data
@@ -35,5 +40,10 @@ Status CopyRootPassword(const etcd::Accounts& accounts, Side* target);
 // is reported on `out`, without the password.
 Status CopyAccounts(const etcd::Accounts& accounts, bool has_hashes, const Passwords& passwords,
                     Side* target, std::ostream* out);
+
+// Changes the users and roles of `side`, which may be etcd, from `present` to `wanted`. Both must have
+// the hashes of passwords. Returns a line of warning for each password that still differs.
+StatusOr<std::string> MirrorAccounts(const etcd::Accounts& wanted, const etcd::Accounts& present,
+                                     const Passwords& passwords, Side* side);
 
 }  // namespace raftkv::tools::ctl

@@ -9,14 +9,15 @@
 
 namespace raftkv::tools::ctl {
 
-ChangeFeed::ChangeFeed(const ClientOptions& source, int64_t revision,
-                       const std::string& scratch_dir) {
+ChangeFeed::ChangeFeed(const Side& source, int64_t revision, const std::string& scratch_dir)
+    : name_("the " + source.name()) {
   StatusOr<std::unique_ptr<NewFile>> file = MakeScratchFile(scratch_dir);
   status_ = file.status();
   if (!file.ok()) return;
   file_ = *std::move(file);
-  thread_ =
-      std::jthread([=, this](const std::stop_token& stop) { Follow(source, revision, stop); });
+  thread_ = std::jthread([this, revision, options = source.options()](const std::stop_token& stop) {
+    Follow(options, revision, stop);
+  });
 }
 
 void ChangeFeed::Follow(const ClientOptions& source, int64_t revision,
@@ -37,9 +38,9 @@ void ChangeFeed::Follow(const ClientOptions& source, int64_t revision,
   const std::lock_guard lock(mutex_);
   if (end.code() == Code::kOutOfRange) {
     status_ = {Code::kOutOfRange,
-               "the source compacted its history before it was copied; keep more history there"};
+               name_ + " compacted its history before it was copied; keep more history there"};
   } else if (status_.ok()) {
-    status_ = {Code::kUnavailable, "the source: " + end.message()};
+    status_ = {Code::kUnavailable, name_ + ": " + end.message()};
   }
   changed_.notify_all();
 }
@@ -51,7 +52,7 @@ Status ChangeFeed::Store(const etcdserverpb::WatchResponse& response) {
   for (size_t done = 0; done < bytes.size();) {
     const ssize_t written =
         pwrite(file_->fd(), &bytes[done], bytes.size() - done, stored_ + static_cast<off_t>(done));
-    if (written < 0) return SystemError("keep the source's changes (see --scratch-dir)");
+    if (written < 0) return SystemError("keep " + name_ + "'s changes (see --scratch-dir)");
     done += static_cast<size_t>(written);
   }
   stored_ += static_cast<off_t>(bytes.size());
@@ -64,10 +65,10 @@ Status ChangeFeed::Load(etcdserverpb::WatchResponse* response) {
     return pread(file_->fd(), into, size, std::exchange(taken_, taken_ + bytes)) == bytes;
   };
   uint64_t size = 0;
-  if (!read(&size, sizeof(size))) return SystemError("read the source's changes again");
+  if (!read(&size, sizeof(size))) return SystemError("read " + name_ + "'s changes again");
   std::string bytes(size, '\0');
   if (!read(bytes.data(), size) || !response->ParseFromString(bytes)) {
-    return SystemError("read the source's changes again");
+    return SystemError("read " + name_ + "'s changes again");
   }
   return Status::Ok();
 }

@@ -17,7 +17,7 @@ namespace raftkv::tools::ctl {
 class ChangeFeed {
  public:
   // Watches the changes after `revision`, until this object is destroyed.
-  ChangeFeed(const ClientOptions& source, int64_t revision, const std::string& scratch_dir);
+  ChangeFeed(const Side& source, int64_t revision, const std::string& scratch_dir);
 
   // Returns a few megabytes of the changes that have arrived, as whole revisions in order. Waits up
   // to `patience` if there are none. Returns an error if the watch can't go on; kOutOfRange if the
@@ -30,6 +30,7 @@ class ChangeFeed {
   Status Store(const etcdserverpb::WatchResponse& response);
   Status Load(etcdserverpb::WatchResponse* response);
 
+  const std::string name_;  // "the source" or "the target"
   std::mutex mutex_;
   std::condition_variable_any changed_;
   std::unique_ptr<NewFile> file_;  // for each response: its size, and its bytes

@@ -7,11 +7,9 @@
 
 namespace raftkv::tools::ctl {
 
-StatusOr<int64_t> CompareKeys(KeyReader source, KeyReader target, bool with_revisions) {
-  const auto are_equal = [with_revisions](const mvccpb::KeyValue& a, const mvccpb::KeyValue& b) {
-    if (a.key() != b.key() || a.value() != b.value() || a.lease() != b.lease()) return false;
-    return !with_revisions || (a.create_revision() == b.create_revision() &&
-                               a.mod_revision() == b.mod_revision() && a.version() == b.version());
+StatusOr<int64_t> CompareKeys(KeyReader source, KeyReader target) {
+  const auto are_equal = [](const mvccpb::KeyValue& a, const mvccpb::KeyValue& b) {
+    return a.key() == b.key() && a.value() == b.value() && a.lease() == b.lease();
   };
   Progress progress("comparing the clusters", "keys");
   for (int64_t count = 0;; ++count) {

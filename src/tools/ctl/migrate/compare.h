@@ -37,8 +37,8 @@ class KeyReader {
   int next_ = 0;
 };
 
-// Returns the number of keys, or an error that names the first difference. `with_revisions` also
-// compares revisions and versions.
-StatusOr<int64_t> CompareKeys(KeyReader source, KeyReader target, bool with_revisions);
+// Returns the number of keys, or an error that names the first difference. Revisions and versions may
+// differ.
+StatusOr<int64_t> CompareKeys(KeyReader source, KeyReader target);
 
 }  // namespace raftkv::tools::ctl

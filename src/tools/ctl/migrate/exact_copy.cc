@@ -1,14 +1,14 @@
 #include "tools/ctl/migrate/exact_copy.h"
 
 #include <algorithm>
-#include <chrono>
 #include <memory>
 #include <utility>
 
 #include "etcd/record_sorter.h"
-#include "tools/ctl/migrate/change_feed.h"
 #include "tools/ctl/migrate/compare.h"
+#include "tools/ctl/migrate/follower.h"
 #include "tools/ctl/migrate/late_leases.h"
+#include "tools/ctl/migrate/own_leases.h"
 #include "tools/ctl/migrate/revision_writer.h"
 #include "tools/ctl/migrate/source_snapshot.h"
 #include "tools/support/progress.h"
@@ -17,63 +17,39 @@
 namespace raftkv::tools::ctl {
 namespace {
 
-using std::chrono::steady_clock;
-
-class ExactCopy {
+class ExactCopy : public Follower {
  public:
   ExactCopy(const MigrationOptions& options, uint64_t cluster, int64_t copied, std::ostream* out)
-      : options_(options),
-        out_(out),
-        source_("source", options.source),
-        target_("target", options.target),
+      : Follower(options, Direction::kToTarget, out),
         writer_(&target_, cluster, copied),
         leases_(&source_) {}
 
-  Status Run(const std::stop_token& stop) {
-    const std::stop_callback notice(stop, [this] {
-      *out_ << "finishing; a second Ctrl-C interrupts, and the same command goes on later\n"
-            << std::flush;
-    });
-    if (copied() > 1) *out_ << "going on with the copy after revision " << copied() << std::endl;
+  Status Run(StopOnSignal* signals) {
+    if (copied() > 1) out_ << "going on with the copy after revision " << copied() << std::endl;
     RAFTKV_RETURN_IF_ERROR(CopySnapshot());
-    if (options_.once) return Finish();
-    // All of the end that does not depend on stopped clients is tried first.
-    RAFTKV_RETURN_IF_ERROR(CopyUsers());
-    RAFTKV_RETURN_IF_ERROR(leases_.Refresh());
-    RAFTKV_RETURN_IF_ERROR(CatchUp());
-    *out_ << "following the source; to switch over, stop its clients and then press Ctrl-C"
-          << std::endl;
-    while (!stop.stop_requested()) {
-      RAFTKV_RETURN_IF_ERROR(CopyChanges());
-      if (IsDue(&next_leases_, std::chrono::seconds(10))) RAFTKV_RETURN_IF_ERROR(leases_.Refresh());
-    }
-    are_accounts_recent_ = false;
+    RAFTKV_RETURN_IF_ERROR(UpdateAccounts(/*is_last=*/false));
+    StartMonitor();
+    RAFTKV_RETURN_IF_ERROR(FollowUntilSwitch(
+        signals, "following the source; to switch over, stop its clients and then press Ctrl-C"));
     return Finish();
   }
 
-  int64_t copied() const { return writer_.copied(); }
+  int64_t copied() const override { return writer_.copied(); }
   bool has_copied_accounts() const { return copied_accounts_.has_value(); }
 
  private:
-  static bool IsDue(steady_clock::time_point* next, std::chrono::seconds period) {
-    if (steady_clock::now() < *next) return false;
-    *next = steady_clock::now() + period;
-    return true;
-  }
+  Status RestartFeed() override { return CopySnapshot(); }
+  Status UpdateLeases() override { return leases_.Refresh(); }
 
   // The watch begins first, so that no compaction can come between the two.
   Status CopySnapshot() {
-    RAFTKV_ASSIGN_OR_RETURN(const auto header, source_.Header());
-    if (header.revision() < copied()) {
-      return {Code::kFailedPrecondition, "the source is at revision " +
-                                             std::to_string(header.revision()) +
-                                             ", behind its copy; was it restored from a backup?"};
-    }
-    feed_.emplace(options_.source, header.revision(), options_.scratch_dir);
-    *out_ << "fetching a snapshot of the source" << std::endl;
+    RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+    StartFeed(newest());
+    comparison_.Restart();
+    out_ << "fetching a snapshot of the source" << std::endl;
     RAFTKV_ASSIGN_OR_RETURN(const auto snapshot, FetchAccountsAndSnapshot());
     const etcd::Database::Facts& facts = snapshot->facts();
-    *out_ << "copying the source as of revision " << facts.revision << std::endl;
+    out_ << "copying the source as of revision " << facts.revision << std::endl;
     RAFTKV_RETURN_IF_ERROR(leases_.Learn(*snapshot));
     writer_.SetCompactRevision(facts.compact_revision);
     if (copied() > 1 && copied() < facts.compact_revision) {
@@ -82,7 +58,7 @@ class ExactCopy {
     Progress progress("copying", "versions", facts.versions);
     const auto write = [&](etcd::Version* version) {
       progress.Add();
-      RAFTKV_RETURN_IF_ERROR(ReportIfDue());
+      RAFTKV_RETURN_IF_ERROR(PrintPositionIfDue());
       return writer_.Add(version->revision.main,
                          ToCopiedChange(&version->kv, version->is_deletion));
     };
@@ -91,9 +67,10 @@ class ExactCopy {
   }
 
   StatusOr<std::unique_ptr<etcd::Database>> FetchAccountsAndSnapshot() {
-    RAFTKV_ASSIGN_OR_RETURN(auto snapshot, FetchSnapshot(&source_, options_.scratch_dir, out_));
+    RAFTKV_ASSIGN_OR_RETURN(auto snapshot, FetchSnapshot(&source_, options_.scratch_dir, &out_));
     RAFTKV_ASSIGN_OR_RETURN(accounts_, etcd::ReadAccounts(*snapshot));
-    are_accounts_recent_ = true;
+    if (options_.is_trial && accounts_.is_enabled)
+      RAFTKV_RETURN_IF_ERROR(CheckNeedsLoginToo(&target_));
     are_accounts_copied_ = false;
     return snapshot;
   }
@@ -124,42 +101,22 @@ class ExactCopy {
     return delete_before("", "");
   }
 
-  Status CopyChanges() {
-    StatusOr<std::vector<mvccpb::Event>> events = feed_->Take(std::chrono::milliseconds(100));
-    if (events.status().code() == Code::kOutOfRange) return CopySnapshot();
-    RAFTKV_RETURN_IF_ERROR(events.status());
-    for (mvccpb::Event& event : *events) {
+  Status Write(std::vector<mvccpb::Event> events) override {
+    for (mvccpb::Event& event : events) {
       const int64_t revision = event.kv().mod_revision();
-      if (revision > copied()) leases_.Note(event.kv().lease());
+      leases_.Note(event.kv().lease());
       RAFTKV_RETURN_IF_ERROR(writer_.Add(
           revision, ToCopiedChange(event.mutable_kv(), event.type() == mvccpb::Event::DELETE)));
     }
-    RAFTKV_RETURN_IF_ERROR(writer_.Flush());
-    return ReportIfDue();
+    return writer_.Flush();
   }
 
-  Status CatchUp() {
-    RAFTKV_ASSIGN_OR_RETURN(const auto newest, source_.Header());
-    while (copied() < newest.revision()) RAFTKV_RETURN_IF_ERROR(CopyChanges());
-    return Status::Ok();
-  }
-
-  Status ReportIfDue() {
-    if (reported_ == copied()) return Status::Ok();
-    if (!IsDue(&next_report_, std::chrono::seconds(2))) return Status::Ok();
-    RAFTKV_ASSIGN_OR_RETURN(const auto newest, source_.Header());
-    reported_ = copied();
-    *out_ << "at revision " << reported_ << ", " << newest.revision() - reported_
-          << " behind the source" << std::endl;
-    return Status::Ok();
-  }
-
-  // Changes of users can't be watched, and only a snapshot has their passwords.
-  Status CopyUsers() {
-    if (!are_accounts_recent_) {
-      RAFTKV_ASSIGN_OR_RETURN(const bool may_have_changed, MayAccountsHaveChanged());
+  // Only a snapshot has the users' passwords.
+  Status UpdateAccounts(bool is_last) override {
+    if (are_accounts_copied_ && !options_.once) {
+      RAFTKV_ASSIGN_OR_RETURN(const bool may_have_changed, MayAccountsHaveChanged(is_last));
       if (may_have_changed) {
-        *out_ << "fetching another snapshot, for the newest passwords" << std::endl;
+        out_ << "fetching another snapshot, for the newest passwords" << std::endl;
         RAFTKV_RETURN_IF_ERROR(FetchAccountsAndSnapshot().status());
       }
     }
@@ -170,14 +127,15 @@ class ExactCopy {
     }
     RAFTKV_RETURN_IF_ERROR(DeleteAccounts(*copied_accounts_, &target_));
     copied_accounts_ = accounts_;
-    return CopyAccounts(accounts_, /*has_hashes=*/true, options_.passwords, &target_, out_);
+    return CopyAccounts(accounts_, /*has_hashes=*/true, options_.passwords, &target_, &out_);
   }
 
-  StatusOr<bool> MayAccountsHaveChanged() {
+  StatusOr<bool> MayAccountsHaveChanged(bool is_last) {
     const auto status =
         source_.Call(&etcdserverpb::Auth::Stub::AuthStatus, etcdserverpb::AuthStatusRequest());
     if (status.ok()) return status->authrevision() != accounts_.revision;
-    // etcd 3.4 has no such call.
+    // etcd 3.4 has no such call, so its users are copied again at the end.
+    if (!is_last) return false;
     RAFTKV_ASSIGN_OR_RETURN(const etcd::Accounts now, AskForAccounts(&source_));
     const auto has_any = [](const etcd::Accounts& all) {
       return all.users.size() + all.roles.size() > 0;
@@ -189,66 +147,58 @@ class ExactCopy {
   void FinishRoot() {
     if (!accounts_.users.contains("root")) return;
     if (!options_.copies_root_password) {
-      *out_ << "user root keeps its password at the target; --copy-root-password takes the "
-               "source's\n";
+      out_ << "user root keeps its password at the target; --copy-root-password takes the "
+              "source's\n";
     } else if (!options_.passwords.contains("root")) {
       const Status status = CopyRootPassword(accounts_, &target_);
       if (!status.ok()) {
-        *out_ << "warning: root's password may not be copied: " << status.message() << "\n";
+        out_ << "warning: root's password may not be copied: " << status.message() << "\n";
       }
     }
   }
 
   Status Finish() {
-    RAFTKV_RETURN_IF_ERROR(CopyUsers());
-    RAFTKV_RETURN_IF_ERROR(CatchUp());
-    const int64_t compared = copied();
-    RAFTKV_ASSIGN_OR_RETURN(const int64_t keys, CompareKeys({&source_, compared}, {&target_, 0},
-                                                            /*with_revisions=*/true));
-    *out_ << "compared " << keys << " keys: the clusters are equal at revision " << compared
-          << std::endl;
-    // Leases go on expiring while the comparison runs.
-    RAFTKV_RETURN_IF_ERROR(leases_.Refresh());
-    RAFTKV_RETURN_IF_ERROR(CatchUp());
-    if (copied() > compared) {
-      *out_ << "warning: the source is still changing, because a client writes or leases expire; "
-               "changes after revision "
-            << copied() << " are not copied\n";
+    if (!options_.is_trial) {
+      const int64_t compared = copied();
+      RAFTKV_RETURN_IF_ERROR(CatchUp());
+      if (copied() > compared) {
+        out_ << "warning: the source is still changing, because a client writes or leases expire; "
+                "changes after revision "
+             << copied() << " are not copied\n";
+      }
+    }
+    // The marker comes first, so that the command can go on after a kill at any point.
+    if (options_.keeps_way_back) {
+      RAFTKV_ASSIGN_OR_RETURN(const auto target, target_.Header());
+      RAFTKV_RETURN_IF_ERROR(SetWayBackMarker(&source_, target.cluster_id()));
     }
     RAFTKV_ASSIGN_OR_RETURN(const auto leases, leases_.Complete());
     RAFTKV_RETURN_IF_ERROR(writer_.Finish(leases));
     FinishRoot();
-    *out_ << "the target goes on at revision " << copied() << ", with the source's history\n"
-          << "done; clients must now renew their " << leases.size() << " leases at the target"
-          << std::endl;
+    out_ << "the target goes on at revision " << copied() << ", with the source's history\n"
+         << "done; clients must now renew their " << leases.size() << " leases at the target"
+         << std::endl;
     return Status::Ok();
   }
 
-  const MigrationOptions& options_;
-  std::ostream* const out_;
-  Side source_;
-  Side target_;
   RevisionWriter writer_;
   LateLeases leases_;
-  std::optional<ChangeFeed> feed_;
   etcd::Accounts accounts_;
   std::optional<etcd::Accounts> copied_accounts_;
-  bool are_accounts_recent_ = false;
   bool are_accounts_copied_ = false;
-  int64_t reported_ = 0;
-  steady_clock::time_point next_report_;
-  steady_clock::time_point next_leases_;
 };
 
 }  // namespace
 
 std::optional<int> RunExactCopy(const MigrationOptions& options,
-                                const etcdserverpb::ResponseHeader& source, int64_t copied,
-                                const Output& output, const std::stop_token& stop) {
-  ExactCopy copy(options, source.cluster_id(), copied, output.out);
-  const Status status = copy.Run(stop);
+                                const etcdserverpb::ResponseHeader& source, int64_t* copied,
+                                const Output& output, StopOnSignal* signals) {
+  auto copy = std::make_unique<ExactCopy>(options, source.cluster_id(), *copied, output.out);
+  const Status status = copy->Run(signals);
+  *copied = copy->copied();
+  const bool is_untouched = *copied == 1 && !copy->has_copied_accounts() && !options.is_read_only;
+  copy.reset();  // no report may follow an error
   if (status.ok()) return kExitOk;
-  const bool is_untouched = copy.copied() == 1 && !copy.has_copied_accounts();
   if (is_untouched && status.code() == Code::kUnimplemented) return std::nullopt;
   if (is_untouched) return Fail(output, "migrate", status.message());
   return Fail(output, "migrate",

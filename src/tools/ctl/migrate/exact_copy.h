@@ -4,17 +4,17 @@
 
 #include <cstdint>
 #include <optional>
-#include <stop_token>
 
 #include "tools/ctl/migrate/migration.h"
+#include "tools/support/stop_on_signal.h"
 
 namespace raftkv::tools::ctl {
 
-// `source` is a recent header of the source, and `copied` what AskHowFarCopied has returned. Returns
-// the exit code, as RunMigration; or nothing, and has written nothing, if the source gives no
-// snapshot in etcd's format.
+// `source` is a recent header of the source, and `copied` what AskHowFarCopied has returned; it is
+// updated. Returns the exit code, as RunMigration; or nothing, and has written nothing, if the source
+// gives no snapshot in etcd's format.
 std::optional<int> RunExactCopy(const MigrationOptions& options,
-                                const etcdserverpb::ResponseHeader& source, int64_t copied,
-                                const Output& output, const std::stop_token& stop);
+                                const etcdserverpb::ResponseHeader& source, int64_t* copied,
+                                const Output& output, StopOnSignal* signals);
 
 }  // namespace raftkv::tools::ctl

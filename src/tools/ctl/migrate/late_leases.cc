@@ -2,26 +2,28 @@
 
 #include <utility>
 
+#include "tools/ctl/migrate/own_leases.h"
+
 namespace raftkv::tools::ctl {
 
 Status LateLeases::Learn(const etcd::Database& snapshot) {
   return snapshot.ForEachLease([this](const etcd::pb::Lease& lease) {
-    ttls_[lease.id()] = lease.ttl();
+    if (!IsReservedLease(lease.id())) ttls_[lease.id()] = lease.ttl();
     return Status::Ok();
   });
 }
 
 void LateLeases::Note(int64_t id) {
-  if (id != 0 && !ttls_.contains(id)) noted_.insert(id);
+  // A known id is asked for too, because a client may have reused it with another TTL.
+  if (id != 0) noted_.insert(id);
 }
 
 Status LateLeases::Refresh() {
-  RAFTKV_ASSIGN_OR_RETURN(const auto list, source_->Call(&etcdserverpb::Lease::Stub::LeaseLeases,
-                                                         etcdserverpb::LeaseLeasesRequest()));
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<int64_t> listed, ListClientLeases(source_));
   std::map<int64_t, int64_t> ttls;
-  for (const etcdserverpb::LeaseStatus& lease : list.leases()) {
-    if (auto known = ttls_.extract(lease.id())) ttls.insert(std::move(known));
-    if (!ttls.contains(lease.id())) noted_.insert(lease.id());
+  for (const int64_t id : listed) {
+    if (auto known = ttls_.extract(id)) ttls.insert(std::move(known));
+    if (!ttls.contains(id)) noted_.insert(id);
   }
   // etcd's list may be stale, but the leader answers for a single lease.
   for (const auto& [id, ttl] : std::exchange(ttls_, std::move(ttls))) noted_.insert(id);

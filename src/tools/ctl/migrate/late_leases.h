@@ -29,7 +29,7 @@ class LateLeases {
  private:
   Side* const source_;
   std::map<int64_t, int64_t> ttls_;
-  std::set<int64_t> noted_;  // the leases whose TTL is not known yet
+  std::set<int64_t> noted_;  // the leases whose TTL must be asked for
 };
 
 }  // namespace raftkv::tools::ctl

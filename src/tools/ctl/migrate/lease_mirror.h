@@ -5,10 +5,10 @@
 #pragma once
 
 #include <map>
-#include <mutex>
-#include <thread>
+#include <set>
 #include <vector>
 
+#include "tools/ctl/migrate/lease_renewer.h"
 #include "tools/ctl/migrate/side.h"
 
 namespace raftkv::tools::ctl {
@@ -16,43 +16,41 @@ namespace raftkv::tools::ctl {
 // All functions block and must be called from one thread.
 class LeaseMirror {
  public:
-  // Creates the mirror. Both sides must outlive it.
-  LeaseMirror(Side* source, Side* target);
+  // Creates the mirror. Both sides must outlive it. A lease that has already ended at the source is
+  // still needed until the deletion of its keys is copied, and gets the TTL `ended_ttl_s`.
+  LeaseMirror(Side* source, Side* target, int64_t ended_ttl_s)
+      : source_(source), target_(target), ended_ttl_s_(ended_ttl_s), renewer_(target) {}
+
+  // Renews the leases that the target has already, and mirrors them from now on.
+  Status Adopt();
 
   // Grants a lease at the target, unless that was done before.
   Status Add(int64_t id);
+  // Makes the next Add of each lease check its TTL again, because a client may reuse an id.
+  void Recheck() { checked_.clear(); }
+  // Call this when the target no longer has a lease.
+  void Forget(int64_t id);
 
   // Adds the source's new leases. Revokes those that have ended there, once the deletion of their
-  // keys is among the revisions up to `copied_revision`. Returns an error if the target lost a
-  // lease.
-  Status Update(int64_t copied_revision);
+  // keys is copied. So this never makes a revision.
+  Status Update();
 
-  size_t size() const { return ended_by_.size(); }
+  // Returns the leases that have expired at the target, and forgets them.
+  std::vector<int64_t> TakeLost();
+  // Returns the leases whose TTL is not the source's. It can't be changed while they have keys.
+  const std::set<int64_t>& unequal() const { return unequal_; }
+  size_t size() const { return ttls_.size(); }
 
  private:
-  struct Renewal {
-    std::chrono::milliseconds interval;
-    std::chrono::steady_clock::time_point due;
-  };
-
-  // Returns a revision of the source by which a lease had ended, or 0 if it has not ended.
-  StatusOr<int64_t> EndedBy(int64_t id);
-  Status Revoke(int64_t id);
-
-  // These three functions renew the leases, and run on `thread_`.
-  void KeepRenewing(const ClientOptions& target, const std::stop_token& stop);
-  std::vector<int64_t> TakeDue();
-  grpc::Status Renew(const std::vector<int64_t>& ids, const std::shared_ptr<grpc::Channel>& channel,
-                     grpc::ClientContext* context);
+  Status Mirror(int64_t id, bool is_needed);
 
   Side* const source_;
   Side* const target_;
-  std::map<int64_t, int64_t> ended_by_;  // for each lease at the target: see EndedBy
-
-  std::mutex mutex_;  // guards the next two
-  std::map<int64_t, Renewal> renewals_;
-  Status renewal_status_;
-  std::jthread thread_;  // last, because it uses the rest
+  const int64_t ended_ttl_s_;
+  std::map<int64_t, int64_t> ttls_;  // of the leases at the target
+  std::set<int64_t> checked_;
+  std::set<int64_t> unequal_;
+  LeaseRenewer renewer_;
 };
 
 }  // namespace raftkv::tools::ctl

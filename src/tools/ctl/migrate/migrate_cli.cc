@@ -2,7 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "tools/ctl/migrate/migration.h"
+#include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 
@@ -35,15 +35,59 @@ MigrateCli::MigrateCli(CLI::App* app)
       "--passwords", passwords_,
       "A file with NAME:PASSWORD for users whose password is to change, or can't be copied");
   command_->add_flag(
-      "--copy-root-password", copies_root_password_,
+      "--copy-root-password", options_.copies_root_password,
       "At the end, give root the password that it has at the source, in place of the "
       "one in --to-user");
-  command_->add_option("--scratch-dir", scratch_dir_,
+  command_->add_option("--scratch-dir", options_.scratch_dir,
                        "Where the source's snapshot is kept meanwhile (default: $TMPDIR or /tmp)");
-  command_->add_flag("--once", once_, "Finish after the first copy, without waiting for Ctrl-C");
-  command_->add_flag("--no-bump-revision", no_bump_revision_,
+  command_->add_flag("--once", options_.once,
+                     "Finish after the first copy, without waiting for Ctrl-C");
+  command_->add_flag("--no-bump-revision", options_.no_bump_revision,
                      "Where revisions can't be kept, don't raise the target's above the source's: "
                      "only if you restart every client that remembers a revision");
+  AddTrialFlags();
+}
+
+void MigrateCli::AddTrialFlags() {
+  command_->add_flag("--read-only", options_.is_read_only,
+                     "Make the target refuse other clients' writes until the switch");
+  command_
+      ->add_flag(
+          "--trial", options_.is_trial,
+          "Follow for weeks: repeat the source's compactions, keep comparing, report, and wait out "
+          "outages. Only Ctrl-C switches over, and only if the clients have stopped")
+      ->excludes("--once");
+  command_
+      ->add_flag(
+          "--way-back", options_.keeps_way_back,
+          "Like --trial; after the switch, write the target's changes to the source until the next "
+          "Ctrl-C, so that clients can go back")
+      ->excludes("--once")
+      ->excludes("--copy-root-password");
+  command_
+      ->add_flag(
+          "--reseeded", options_.is_reseeded,
+          "Begin a new way back, to a source that was restored from a snapshot of the target")
+      ->needs("--way-back");
+  command_
+      ->add_option("--compare-rate", options_.compare_rate,
+                   "The most keys a second that a trial compares again, besides the changed ones "
+                   "(default: 500)")
+      ->check(CLI::Range(1, 5000));
+  const auto add_duration = [this](const std::string& flag, std::chrono::milliseconds* duration,
+                                   const std::string& help) {
+    const auto parse = [flag, duration](const std::string& text) {
+      const std::optional<uint64_t> ms = ParseDurationMs(text);
+      if (!ms)
+        throw CLI::ValidationError(flag, "'" + text + "' is not a duration (such as 5s or 10m)");
+      *duration = std::chrono::milliseconds(*ms);
+    };
+    command_->add_option_function<std::string>(flag, parse, help)->type_name("DURATION");
+  };
+  add_duration("--report-interval", &options_.report_interval,
+               "How often a trial reports lag, size and read times (default: 1m)");
+  add_duration("--max-lag", &options_.lag_max,
+               "A trial warns when the copy is further behind (default: 2s)");
 }
 
 std::optional<int> MigrateCli::Run(const ClientOptions& common, const Output& output) const {
@@ -54,8 +98,14 @@ std::optional<int> MigrateCli::Run(const ClientOptions& common, const Output& ou
   const StatusOr<Passwords> passwords =
       passwords_.empty() ? Passwords() : ReadPasswords(passwords_);
   if (!passwords.ok()) return UsageError(output, "--passwords: " + passwords.status().message());
-  MigrationOptions options{
-      common, common, *passwords, once_, no_bump_revision_, copies_root_password_, scratch_dir_};
+  MigrationOptions options = options_;
+  options.source = options.target = common;
+  options.passwords = *passwords;
+  options.is_trial = options.is_trial || options.keeps_way_back;
+  for (const std::string flag : {"--compare-rate", "--report-interval", "--max-lag"}) {
+    if (command_->count(flag) > 0 && !options.is_trial)
+      return UsageError(output, flag + " needs --trial or --way-back");
+  }
   if (const Status status = from_.ApplyTo(&options.source); !status.ok()) {
     return UsageError(output, "--from: " + status.message());
   }

@@ -6,6 +6,7 @@
 
 #include "tools/client/password.h"
 #include "tools/client/tls_flags.h"
+#include "tools/ctl/migrate/migration.h"
 #include "tools/ctl/subcommands.h"
 
 namespace raftkv::tools::ctl {
@@ -33,14 +34,13 @@ class MigrateCli {
     Status ApplyTo(ClientOptions* options) const;
   };
 
+  void AddTrialFlags();
+
   CLI::App* command_;
   ClusterFlags from_;
   ClusterFlags to_;
   std::string passwords_;
-  std::string scratch_dir_;
-  bool once_ = false;
-  bool copies_root_password_ = false;
-  bool no_bump_revision_ = false;
+  MigrationOptions options_;  // without the clusters and the passwords
 };
 
 }  // namespace raftkv::tools::ctl

@@ -6,6 +6,7 @@
 #include "tools/ctl/migrate/exact_copy.h"
 #include "tools/ctl/migrate/revision_writer.h"
 #include "tools/ctl/migrate/rewrite.h"
+#include "tools/ctl/migrate/way_back.h"
 #include "tools/support/stop_on_signal.h"
 #include "tools/support/text.h"
 
@@ -18,21 +19,12 @@ ClientOptions Patient(ClientOptions options) {
   return options;
 }
 
-// Returns whether authentication is on. etcd 3.4 has no call for that, but a failed login tells.
-StatusOr<bool> NeedsLogin(Side* side) {
-  const Status refusal =
-      side->Call(&etcdserverpb::Auth::Stub::Authenticate, etcdserverpb::AuthenticateRequest())
-          .status();
-  if (refusal.reason() == Reason::kAuthNotEnabled) return false;
-  if (refusal.ok() || refusal.reason() == Reason::kAuthFailed) return true;
-  return refusal;
-}
-
 struct Beginning {
   etcdserverpb::ResponseHeader source;
   // How far an exact copy has come at the target, or why there can't be one.
   StatusOr<int64_t> copied;
   bool target_needs_login = false;
+  bool has_switched = false;  // only the way back is left to do
 };
 
 Status CheckTargetIsEmpty(const etcdserverpb::RangeResponse& first, const Status& why_no_copy) {
@@ -61,19 +53,30 @@ StatusOr<Beginning> CheckClusters(const MigrationOptions& options) {
   const StatusOr<int64_t> copied = AskHowFarCopied(&target, from.cluster_id());
   const Code refusal = copied.status().code();
   const bool is_lasting = refusal == Code::kFailedPrecondition || refusal == Code::kUnimplemented;
-  if (is_lasting) RAFTKV_RETURN_IF_ERROR(CheckTargetIsEmpty(first, copied.status()));
+  const bool has_switched = options.keeps_way_back && refusal == Code::kFailedPrecondition &&
+                            copied.status().reason() != Reason::kUnfinishedCopy;
+  if (is_lasting && !has_switched)
+    RAFTKV_RETURN_IF_ERROR(CheckTargetIsEmpty(first, copied.status()));
   RAFTKV_ASSIGN_OR_RETURN(const bool source_needs_login, NeedsLogin(&source));
   RAFTKV_ASSIGN_OR_RETURN(const bool target_needs_login, NeedsLogin(&target));
-  if (source_needs_login && !target_needs_login) {
-    return InvalidArgument(
-        "the source needs a login, but the target would show the data without one; there, run "
-        "'raftkvctl user add root' and 'raftkvctl auth enable', then use --to-user");
+  if (options.keeps_way_back && target_needs_login && !source_needs_login) {
+    RAFTKV_RETURN_IF_ERROR(CheckNeedsLoginToo(&source));
   }
+  if (has_switched) return Beginning{from, copied, target_needs_login, has_switched};
+  if (source_needs_login && !target_needs_login)
+    RAFTKV_RETURN_IF_ERROR(CheckNeedsLoginToo(&target));
   if (!copied.ok() && !is_lasting) return copied.status();
   RAFTKV_ASSIGN_OR_RETURN(const etcd::Accounts accounts, AskForAccounts(&source));
   RAFTKV_RETURN_IF_ERROR(CheckAccountsCanBeCopied(accounts, options.passwords));
+  if (options.is_reseeded) {
+    return InvalidArgument(
+        "--reseeded is for the time after the switch: --to must be the raftkv cluster that serves "
+        "the clients");
+  }
   const bool resumes = copied.ok() && *copied > 1;
   if (!resumes) RAFTKV_RETURN_IF_ERROR(CheckHasOnlyRoot(&target));
+  if (options.is_read_only && copied.ok())
+    RAFTKV_RETURN_IF_ERROR(ProtectCopy(&target, from.cluster_id()));
   return Beginning{from, copied, target_needs_login};
 }
 
@@ -85,7 +88,9 @@ int RunMigration(const MigrationOptions& options, const Output& output) {
     const Status prepared = login ? login->Prepare() : Status::Ok();
     if (!prepared.ok()) return Fail(output, "migrate", prepared.message());
   }
-  const StopOnSignal stop;
+  // A trial runs as a service, and a reboot of its machine must not switch over.
+  StopOnSignal stop(options.is_trial ? StopOnSignal::Mode::kWhenArmed
+                                     : StopOnSignal::Mode::kAtOnce);
   const StatusOr<Beginning> beginning = CheckClusters(options);
   if (!beginning.ok()) return Fail(output, "migrate", beginning.status().message());
   MigrationOptions patient = options;
@@ -93,12 +98,22 @@ int RunMigration(const MigrationOptions& options, const Output& output) {
   patient.target = Patient(options.target);
   // Nobody depends on the password of a root who need not log in.
   patient.copies_root_password = options.copies_root_password || !beginning->target_needs_login;
+  if (beginning->has_switched) return RunWayBack(patient, /*equal_at=*/0, output, &stop);
   std::string why_not_exact = "the target is not a new cluster of this version of raftkv";
   if (beginning->copied.ok()) {
+    int64_t copied = *beginning->copied;
     const std::optional<int> exit_code =
-        RunExactCopy(patient, beginning->source, *beginning->copied, output, stop.token());
+        RunExactCopy(patient, beginning->source, &copied, output, &stop);
+    if (exit_code == kExitOk && options.keeps_way_back)
+      return RunWayBack(patient, copied, output, &stop);
     if (exit_code) return *exit_code;
     why_not_exact = "the source gives no snapshot in etcd's format";
+  }
+  if (options.is_trial || options.is_read_only) {
+    return Fail(
+        output, "migrate",
+        "--trial, --way-back and --read-only need equal revisions, which can't be kept, because " +
+            why_not_exact);
   }
   *output.out << "revisions, history and passwords can't be kept, because " << why_not_exact
               << std::endl;

@@ -21,6 +21,14 @@ StatusOr<int64_t> AskHowFarCopied(Side* target, uint64_t source) {
   return response.header().revision();
 }
 
+Status ProtectCopy(Side* target, uint64_t source) {
+  raftkvpb::ProtectCopyRequest request;
+  request.set_source(source);
+  const Status status = target->Call(&raftkvpb::Revisions::Stub::ProtectCopy, request).status();
+  if (status.code() != Code::kUnimplemented) return status;
+  return status.WithMessage("the target is too old for --read-only; upgrade all its members");
+}
+
 raftkvpb::CopiedChange ToCopiedChange(mvccpb::KeyValue* kv, bool is_deletion) {
   raftkvpb::CopiedChange change;
   change.set_key(std::move(*kv->mutable_key()));

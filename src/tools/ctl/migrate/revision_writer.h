@@ -13,6 +13,9 @@ namespace raftkv::tools::ctl {
 // Returns kFailedPrecondition or kUnimplemented if it can't take such a copy.
 StatusOr<int64_t> AskHowFarCopied(Side* target, uint64_t source);
 
+// Makes the target refuse the writes of other clients until the copy is finished.
+Status ProtectCopy(Side* target, uint64_t source);
+
 // Gathers many revisions in each call. Not thread-safe.
 class RevisionWriter {
  public:

@@ -1,12 +1,13 @@
 #include "tools/ctl/migrate/rewrite.h"
 
 #include <algorithm>
-#include <set>
 
 #include "tools/ctl/migrate/change_feed.h"
 #include "tools/ctl/migrate/compare.h"
 #include "tools/ctl/migrate/lease_mirror.h"
+#include "tools/ctl/migrate/txn_writer.h"
 #include "tools/support/progress.h"
+#include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -53,8 +54,9 @@ class Rewrite {
         out_(out),
         source_("source", options.source),
         target_("target", options.target),
-        leases_(&source_, &target_),
-        feed_(options.source, revision, options.scratch_dir),
+        leases_(&source_, &target_, /*ended_ttl_s=*/10),
+        writer_(&target_, &leases_),
+        feed_(source_, revision, options.scratch_dir),
         copied_(revision) {}
 
   Status Run(const std::stop_token& stop) {
@@ -130,44 +132,26 @@ class Rewrite {
     return TendIfDue(copied_);
   }
 
-  // Writes each revision as one transaction, or as several if it exceeds etcd's default limits or
-  // changes a key twice.
-  Status Write(const Events& events) {
-    constexpr int kOperationsMax = 128;
-    constexpr size_t kBytesMax = 1 << 20;
-    for (auto event = events.begin(); event != events.end();) {
-      const int64_t revision = event->kv().mod_revision();
-      etcdserverpb::TxnRequest txn;
-      std::set<std::string_view> keys;
-      for (size_t bytes = 0; event != events.end() && event->kv().mod_revision() == revision;
-           ++event) {
-        bytes += event->ByteSizeLong();
-        const bool is_full = keys.size() == kOperationsMax || (bytes > kBytesMax && !keys.empty());
-        if (is_full || !keys.insert(event->kv().key()).second) break;
-        RAFTKV_RETURN_IF_ERROR(ToOperation(*event, txn.add_success()));
-      }
-      RAFTKV_RETURN_IF_ERROR(target_.Write(txn));
-      RAFTKV_RETURN_IF_ERROR(TendIfDue(revision - 1));
+  Status Write(EventSpan events) {
+    while (!events.empty()) {
+      const EventSpan revision = TakeRevision(&events);
+      RAFTKV_RETURN_IF_ERROR(writer_.WriteInParts(revision));
+      RAFTKV_RETURN_IF_ERROR(TendIfDue(revision.front().kv().mod_revision()));
     }
     return Status::Ok();
   }
 
-  Status ToOperation(const mvccpb::Event& event, etcdserverpb::RequestOp* operation) {
-    if (event.type() == mvccpb::Event::DELETE) {
-      operation->mutable_request_delete_range()->set_key(event.kv().key());
-      return Status::Ok();
-    }
-    etcdserverpb::PutRequest* put = operation->mutable_request_put();
-    put->set_key(event.kv().key());
-    put->set_value(event.kv().value());
-    put->set_lease(event.kv().lease());
-    return put->lease() == 0 ? Status::Ok() : leases_.Add(put->lease());
+  Status UpdateLeases() {
+    const std::vector<int64_t> lost = leases_.TakeLost();
+    if (lost.empty()) return leases_.Update();
+    return {Code::kNotFound, "lease " + IdText(static_cast<uint64_t>(lost.front())) +
+                                 " ended at the target before it could be renewed"};
   }
 
   // Updates the leases and reports progress, every two seconds. All up to `revision` is written.
   Status TendIfDue(int64_t revision) {
     if (std::chrono::steady_clock::now() < next_tending_) return Status::Ok();
-    RAFTKV_RETURN_IF_ERROR(leases_.Update(revision));
+    RAFTKV_RETURN_IF_ERROR(UpdateLeases());
     RAFTKV_ASSIGN_OR_RETURN(const auto newest, source_.Header());
     if (std::exchange(reported_, revision) != revision) {
       *out_ << "at revision " << revision << ", " << newest.revision() - revision
@@ -181,8 +165,7 @@ class Rewrite {
   Status Finish() {
     RAFTKV_RETURN_IF_ERROR(CopyAccountsByApi());
     RAFTKV_RETURN_IF_ERROR(CatchUp());
-    RAFTKV_ASSIGN_OR_RETURN(const int64_t keys, CompareKeys({&source_, copied_}, {&target_, 0},
-                                                            /*with_revisions=*/false));
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t keys, CompareKeys({&source_, copied_}, {&target_, 0}));
     *out_ << "compared " << keys << " keys: the clusters are equal at revision " << copied_
           << std::endl;
     // Leases go on expiring while the comparison runs.
@@ -207,7 +190,7 @@ class Rewrite {
   Status CatchUp() {
     RAFTKV_ASSIGN_OR_RETURN(const auto newest, source_.Header());
     while (copied_ < newest.revision()) RAFTKV_RETURN_IF_ERROR(CopyChanges());
-    return leases_.Update(copied_);
+    return UpdateLeases();
   }
 
   const MigrationOptions& options_;
@@ -215,6 +198,7 @@ class Rewrite {
   Side source_;
   Side target_;
   LeaseMirror leases_;
+  TxnWriter writer_;
   ChangeFeed feed_;
   int64_t copied_;  // the source's revision that the target has once CopyState is done
   int64_t reported_ = 0;

@@ -1,9 +1,57 @@
 #include "tools/ctl/migrate/side.h"
 
+#include <algorithm>
+#include <thread>
+
 #include "common/errors/wire_texts.h"
 #include "tools/ctl/raise_revision.h"
 
 namespace raftkv::tools::ctl {
+namespace {
+
+// An outage ends, and the operator can raise a quota. etcd reports some timeouts as UNKNOWN.
+bool MayPass(grpc::StatusCode code) {
+  return code == grpc::StatusCode::UNAVAILABLE || code == grpc::StatusCode::DEADLINE_EXCEEDED ||
+         code == grpc::StatusCode::RESOURCE_EXHAUSTED || code == grpc::StatusCode::CANCELLED ||
+         code == grpc::StatusCode::INTERNAL || code == grpc::StatusCode::UNKNOWN;
+}
+
+}  // namespace
+
+Side Side::WithTimeout(std::chrono::milliseconds timeout) const {
+  ClientOptions quick = options();
+  quick.command_timeout = timeout;
+  quick.explain_problems = false;
+  return {name_, quick};
+}
+
+bool Side::WaitToRetry(const Status& failure) const {
+  if (!on_failure_) return false;
+  on_failure_(failure);
+  std::this_thread::sleep_for(std::chrono::milliseconds(500));
+  return true;
+}
+
+Status Side::Send(const Client::Rpc& rpc) {
+  const std::vector<std::string>& endpoints = options().endpoints;
+  for (;;) {
+    const CallResult result = client_->ReadAtLength(
+        endpoint_, [&rpc](const auto& channel, grpc::ClientContext* context, auto deadline) {
+          context->set_deadline(deadline);
+          return rpc(channel, context);
+        });
+    endpoint_ =
+        static_cast<size_t>(std::ranges::find(endpoints, result.endpoint) - endpoints.begin());
+    Status status = ToStatus(result);
+    const bool is_too_large =
+        status.reason() == Reason::kRequestTooLarge || status.reason() == Reason::kMessageTooLarge;
+    if (status.ok() || !(is_too_large || MayPass(result.code))) return status;
+    ++endpoint_;
+    const char* const advice =
+        is_too_large ? "; restart its members with a larger --max-request-bytes" : "";
+    if (!WaitToRetry(status.WithMessage(status.message() + advice))) return status;
+  }
+}
 
 Status Side::ToStatus(const CallResult& result) const {
   if (result.verdict == Verdict::kDone) return Status::Ok();
@@ -32,6 +80,41 @@ StatusOr<int64_t> Side::GrantedTtl(int64_t id) {
   return response.grantedttl();
 }
 
+StatusOr<std::vector<std::string>> Side::KeysOfLease(int64_t id) {
+  // etcd answers calls about leases from what the member has applied. A linearizable read updates that.
+  RAFTKV_RETURN_IF_ERROR(Header().status());
+  etcdserverpb::LeaseTimeToLiveRequest request;
+  request.set_id(id);
+  request.set_keys(true);
+  RAFTKV_ASSIGN_OR_RETURN(const auto response,
+                          Call(&etcdserverpb::Lease::Stub::LeaseTimeToLive, request));
+  return std::vector<std::string>(response.keys().begin(), response.keys().end());
+}
+
+StatusOr<std::vector<int64_t>> Side::ListLeases() {
+  RAFTKV_RETURN_IF_ERROR(Header().status());  // as in KeysOfLease
+  RAFTKV_ASSIGN_OR_RETURN(const auto list, Call(&etcdserverpb::Lease::Stub::LeaseLeases,
+                                                etcdserverpb::LeaseLeasesRequest()));
+  std::vector<int64_t> ids;
+  for (const etcdserverpb::LeaseStatus& lease : list.leases()) ids.push_back(lease.id());
+  return ids;
+}
+
+Status Side::Grant(int64_t id, int64_t ttl_s) {
+  etcdserverpb::LeaseGrantRequest request;
+  request.set_id(id);
+  request.set_ttl(ttl_s);
+  const Status status = Call(&etcdserverpb::Lease::Stub::LeaseGrant, request).status();
+  return status.reason() == Reason::kLeaseExists ? Status::Ok() : status;
+}
+
+Status Side::Revoke(int64_t id) {
+  etcdserverpb::LeaseRevokeRequest request;
+  request.set_id(id);
+  const Status status = Call(&etcdserverpb::Lease::Stub::LeaseRevoke, request).status();
+  return status.reason() == Reason::kLeaseNotFound ? Status::Ok() : status;
+}
+
 StatusOr<bool> Side::RaiseAbove(int64_t revision) {
   StatusOr<bool> raised = RaiseRevisionAbove(client_.get(), revision);
   if (raised.ok()) return raised;
@@ -40,12 +123,23 @@ StatusOr<bool> Side::RaiseAbove(int64_t revision) {
 
 StatusOr<int64_t> Side::CompactAll() {
   RAFTKV_ASSIGN_OR_RETURN(const auto newest, Header());
-  etcdserverpb::CompactionRequest request;
-  request.set_revision(newest.revision());
-  const Status status = Call(&etcdserverpb::KV::Stub::Compact, request).status();
-  const bool was_compacted = status.reason() == Reason::kCompacted;
-  if (!status.ok() && !was_compacted) return status;
+  RAFTKV_RETURN_IF_ERROR(Compact(newest.revision()));
   return newest.revision();
+}
+
+Status Side::Compact(int64_t revision) {
+  etcdserverpb::CompactionRequest request;
+  request.set_revision(revision);
+  const Status status = Call(&etcdserverpb::KV::Stub::Compact, request).status();
+  return status.reason() == Reason::kCompacted ? Status::Ok() : status;
+}
+
+StatusOr<bool> Side::IsCompacted(int64_t revision) {
+  etcdserverpb::RangeRequest request = KeyAt(kAllKeys, revision);
+  request.set_count_only(true);
+  const Status status = Range(request).status();
+  if (status.ok() || status.reason() == Reason::kCompacted) return !status.ok();
+  return status;
 }
 
 StatusOr<etcdserverpb::ResponseHeader> Side::Header() {
@@ -63,6 +157,13 @@ etcdserverpb::RangeRequest AllKeysAt(int64_t revision, int64_t limit) {
   request.set_revision(revision);
   request.set_limit(limit);
   request.set_skip_count(true);
+  return request;
+}
+
+etcdserverpb::RangeRequest KeyAt(const std::string& key, int64_t revision) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(key);
+  request.set_revision(revision);
   return request;
 }
 

@@ -7,10 +7,11 @@
 #include "tools/support/scratch.h"
 
 namespace raftkv::tools::ctl {
+namespace {
 
-StatusOr<std::unique_ptr<etcd::Database>> FetchSnapshot(Side* source,
-                                                        const std::string& scratch_dir,
-                                                        std::ostream* out) {
+StatusOr<std::unique_ptr<etcd::Database>> FetchFromAnyMember(Side* source,
+                                                             const std::string& scratch_dir,
+                                                             std::ostream* out) {
   RAFTKV_ASSIGN_OR_RETURN(const auto scratch, MakeScratchFile(scratch_dir));
   std::string errors;
   for (const std::string& endpoint : source->options().endpoints) {
@@ -28,7 +29,8 @@ StatusOr<std::unique_ptr<etcd::Database>> FetchSnapshot(Side* source,
         DownloadBackup(source->client(), endpoint, scratch.get(),
                        /*accepts_warning=*/false, /*wants_etcd_format=*/true, out);
     if (!download.disk.ok()) {
-      return Status(Code::kIoError, "the source's snapshot can't be kept (see --scratch-dir): " +
+      return Status(Code::kIoError, "the " + source->name() +
+                                        "'s snapshot can't be kept (see --scratch-dir): " +
                                         download.disk.message());
     }
     const bool has_no_such_call = download.call.code == grpc::StatusCode::UNIMPLEMENTED;
@@ -47,7 +49,19 @@ StatusOr<std::unique_ptr<etcd::Database>> FetchSnapshot(Side* source,
     etcd::Progress progress(shown.Renamer(), nullptr);
     return etcd::Database::Open(std::move(file), etcd::DigestRule::kRequired, &progress);
   }
-  return Status(Code::kUnavailable, "the source gave no snapshot" + errors);
+  return Status(Code::kUnavailable, "the " + source->name() + " gave no snapshot" + errors);
+}
+
+}  // namespace
+
+StatusOr<std::unique_ptr<etcd::Database>> FetchSnapshot(Side* source,
+                                                        const std::string& scratch_dir,
+                                                        std::ostream* out) {
+  for (;;) {
+    auto snapshot = FetchFromAnyMember(source, scratch_dir, out);
+    if (snapshot.status().code() != Code::kUnavailable || !source->WaitToRetry(snapshot.status()))
+      return snapshot;
+  }
 }
 
 }  // namespace raftkv::tools::ctl

@@ -1,0 +1,300 @@
+#include "tools/ctl/migrate/follower.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "common/errors/reason.h"
+#include "tools/support/progress.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::ctl {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+using std::chrono::steady_clock;
+
+constexpr milliseconds kFeedPatience(100);
+// A watch that delivers nothing for 30 s, although there are changes, has lost them or is stuck.
+constexpr int kIdleWaitsMax = 300;
+// Clients count as stopped if nothing changes for this long.
+constexpr milliseconds kQuietTime(500);
+
+// Runs `work` if it is due. Work that grows with the cluster takes at most a fifth of the time.
+Status RunPaced(steady_clock::time_point* next, const std::function<Status()>& work) {
+  const auto begin = steady_clock::now();
+  if (begin < *next) return Status::Ok();
+  RAFTKV_RETURN_IF_ERROR(work());
+  *next = begin + std::max<steady_clock::duration>(seconds(1), 5 * (steady_clock::now() - begin));
+  return Status::Ok();
+}
+
+}  // namespace
+
+Follower::Follower(const MigrationOptions& options, Direction direction, std::ostream* out)
+    : options_(options),
+      out_(*out),
+      source_("source", options.source),
+      target_("target", options.target),
+      comparison_(ReaderOf(source_, &TrialFacts::source), ReaderOf(target_, &TrialFacts::target)),
+      direction_(direction),
+      shared_out_(out),
+      original_(direction == Direction::kToTarget ? &source_ : &target_),
+      copy_(direction == Direction::kToTarget ? &target_ : &source_) {
+  out_.rdbuf()->set_emit_on_sync(true);
+  if (!options.is_trial) return;
+  for (Side* const side : {&source_, &target_}) {
+    side->KeepTrying([this](const Status& failure) { WarnOfRetry(failure); });
+  }
+}
+
+bool Follower::IsDue(Time* next, milliseconds period) {
+  if (steady_clock::now() < *next) return false;
+  *next = steady_clock::now() + period;
+  return true;
+}
+
+// The comparison has its own client, which does not keep trying: a failed read may have been too large.
+LiveComparison::Reader Follower::ReaderOf(const Side& side, ClusterFacts TrialFacts::* cluster) {
+  const auto own = std::make_shared<Side>(side.name(), side.options());
+  const auto range = [this, own, cluster](const etcdserverpb::RangeRequest& request) {
+    const auto begin = steady_clock::now();
+    StatusOr<etcdserverpb::RangeResponse> page = own->Range(request);
+    const auto duration = steady_clock::now() - begin;
+    if (monitor_ && page.ok())
+      monitor_->Note([&](TrialFacts* facts) { (facts->*cluster).pages.Add(duration); });
+    return page;
+  };
+  return {range, [own](const etcdserverpb::TxnRequest& txn) {
+            return own->Call(&etcdserverpb::KV::Stub::Txn, txn);
+          }};
+}
+
+void Follower::WarnOfRetry(const Status& failure) {
+  const std::string warning = "warning: " + failure.message() + "; trying again";
+  if (std::exchange(last_warning_, warning) != warning) next_warning_ = {};
+  if (IsDue(&next_warning_, options_.report_interval)) PrintDated(warning, &out_);
+}
+
+void Follower::StartFeed(int64_t revision) {
+  feed_.emplace(*original_, revision, options_.scratch_dir);
+  idle_waits_ = 0;
+}
+
+void Follower::StartMonitor() {
+  if (!options_.is_trial) return;
+  monitor_.emplace(source_, target_,
+                   TrialReport(direction_, options_.report_interval, options_.lag_max),
+                   shared_out_);
+}
+
+Status Follower::FollowUntilSwitch(StopOnSignal* signals, const std::string& invitation) {
+  if (options_.once) return Settle().status();
+  RAFTKV_RETURN_IF_ERROR(Verify());
+  for (;;) {
+    if (options_.is_trial) signals->Arm();
+    const std::stop_token stop = signals->token();
+    out_ << invitation << std::endl;
+    const std::stop_callback notice(stop, [this] {
+      std::osyncstream(*shared_out_)
+          << "finishing; a second Ctrl-C interrupts, and the same command goes on later"
+          << std::endl;
+    });
+    while (!stop.stop_requested()) RAFTKV_RETURN_IF_ERROR(Step(kFeedPatience));
+    RAFTKV_ASSIGN_OR_RETURN(const bool is_settled, Settle());
+    if (is_settled) break;
+    held_leases_.reset();
+    out_
+        << "not switching: the " << original_->name()
+        << " is still changing, so a client has not stopped. To end this program without a switch, "
+           "send it SIGTERM"
+        << std::endl;
+  }
+  monitor_.reset();
+  return Status::Ok();
+}
+
+Status Follower::Step(milliseconds patience) {
+  RAFTKV_RETURN_IF_ERROR(CopyChanges(patience));
+  if (IsDue(&next_check_, seconds(1))) {
+    RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+    RAFTKV_RETURN_IF_ERROR(CheckCopy());
+    RAFTKV_RETURN_IF_ERROR(CopyCompaction());
+  }
+  RAFTKV_RETURN_IF_ERROR(RunPaced(&next_leases_, [this] { return UpdateLeases(); }));
+  RAFTKV_RETURN_IF_ERROR(
+      RunPaced(&next_accounts_, [this] { return UpdateAccounts(/*is_last=*/false); }));
+  return UnlessTemporary(CompareSome());
+}
+
+Status Follower::CopyChanges(milliseconds patience) {
+  StatusOr<std::vector<mvccpb::Event>> events = feed_->Take(patience);
+  if (events.status().code() == Code::kOutOfRange) return RestartFeed();
+  RAFTKV_RETURN_IF_ERROR(events.status());
+  if (events->empty()) {
+    const bool has_waited_in_vain = newest_ > copied() && patience == kFeedPatience;
+    return has_waited_in_vain && ++idle_waits_ > kIdleWaitsMax ? RestartFeed()
+                                                               : PrintPositionIfDue();
+  }
+  idle_waits_ = 0;
+  int64_t last = copied();
+  std::erase_if(*events,
+                [&](const mvccpb::Event& event) { return event.kv().mod_revision() <= last; });
+  for (const mvccpb::Event& event : *events) {
+    // Older versions of etcd can leave revisions out of a watch.
+    if (event.kv().mod_revision() > last + 1) return RestartFeed();
+    last = event.kv().mod_revision();
+    comparison_.NoteChange(event.kv());
+  }
+  RAFTKV_RETURN_IF_ERROR(Write(*std::move(events)));
+  return PrintPositionIfDue();
+}
+
+Status Follower::CatchUp() {
+  RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+  while (copied() < newest_) RAFTKV_RETURN_IF_ERROR(CopyChanges(kFeedPatience));
+  return Status::Ok();
+}
+
+Status Follower::PrintPositionIfDue() {
+  if (monitor_ || printed_ == copied() || !IsDue(&next_position_, seconds(2))) return Status::Ok();
+  RAFTKV_ASSIGN_OR_RETURN(const auto newest, original_->Header());
+  printed_ = copied();
+  out_ << "at revision " << printed_ << ", " << newest.revision() - printed_ << " behind the "
+       << original_->name() << std::endl;
+  return Status::Ok();
+}
+
+Status Follower::CheckOriginal() {
+  RAFTKV_ASSIGN_OR_RETURN(const auto header, original_->Header());
+  newest_ = header.revision();
+  if (newest_ >= copied()) return Status::Ok();
+  return {Code::kFailedPrecondition,
+          fmt::format("the {} is at revision {}, behind its copy; was it restored from a backup?",
+                      original_->name(), newest_)};
+}
+
+Status Follower::CheckCopy() {
+  RAFTKV_ASSIGN_OR_RETURN(const auto header, copy_->Header());
+  if (header.revision() == copied()) return Status::Ok();
+  const std::string position = fmt::format("the {} is at revision {} instead of {}", copy_->name(),
+                                           header.revision(), copied());
+  const auto events = ChangeFeed(*copy_, copied(), options_.scratch_dir).Take(seconds(5));
+  if (!events.ok() || events->empty())
+    return {Code::kFailedPrecondition, "the clusters differ: " + position};
+  const mvccpb::KeyValue& change = events->front().kv();
+  const bool is_deletion = events->front().type() == mvccpb::Event::DELETE;
+  const auto found = original_->Range(KeyAt(change.key(), change.mod_revision()));
+  const bool is_copied = found.ok() && (found->kvs().empty() ? is_deletion
+                                                             : found->kvs(0).SerializeAsString() ==
+                                                                   change.SerializeAsString());
+  if (is_copied) return {Code::kUnavailable, position + "; does another migration run?"};
+  return {Code::kFailedPrecondition,
+          fmt::format("the clusters differ at key {}: {}, because another client wrote to it{}",
+                      QuoteText(change.key()), position,
+                      is_deletion ? " or a lease expired there" : "")};
+}
+
+// etcd has no cheap call that returns its compact revision, so this searches for it.
+Status Follower::CopyCompaction() {
+  if (!options_.is_trial || compacted_ == copied()) return Status::Ok();
+  RAFTKV_ASSIGN_OR_RETURN(const bool has_moved, original_->IsCompacted(compacted_));
+  if (!has_moved) return Status::Ok();
+  int64_t gone = compacted_;
+  int64_t kept = copied();
+  while (kept - gone > 1) {
+    const int64_t middle = gone + (kept - gone) / 2;
+    RAFTKV_ASSIGN_OR_RETURN(const bool is_gone, original_->IsCompacted(middle));
+    (is_gone ? gone : kept) = middle;
+  }
+  compacted_ = kept;
+  return copy_->Compact(kept);
+}
+
+Status Follower::CompareSome() {
+  if (comparison_.has_seen_all() && options_.is_trial && steady_clock::now() >= next_page_) {
+    const double pause_s =
+        static_cast<double>(LiveComparison::kPageKeysMax) / options_.compare_rate;
+    next_page_ =
+        steady_clock::now() + duration_cast<milliseconds>(std::chrono::duration<double>(pause_s));
+    RAFTKV_RETURN_IF_ERROR(comparison_.ComparePage(copied()));
+  }
+  // The first pass is not paced, because no switch is possible before its end.
+  const auto end = steady_clock::now() + kFeedPatience;
+  while (!comparison_.has_seen_all() && steady_clock::now() < end) {
+    RAFTKV_RETURN_IF_ERROR(comparison_.ComparePage(copied()));
+  }
+  if (!IsDue(&next_changed_keys_, milliseconds(250))) return Status::Ok();
+  RAFTKV_RETURN_IF_ERROR(comparison_.CompareChanged(copied()));
+  if (!monitor_) return Status::Ok();
+  monitor_->Note([this](TrialFacts* facts) {
+    facts->equal_at = comparison_.is_complete() ? copied() : 0;
+    facts->passes = comparison_.passes();
+  });
+  return Status::Ok();
+}
+
+// Returns OK for an error of the comparison that a later step may not have.
+Status Follower::UnlessTemporary(const Status& status) {
+  if (status.code() != Code::kUnavailable) return status;
+  if (status.reason() == Reason::kCompacted) return CatchUp();
+  if (!comparison_.has_failed_twice()) return Status::Ok();
+  if (!options_.is_trial) return status;
+  WarnOfRetry(status);
+  std::this_thread::sleep_for(kFeedPatience);
+  return Status::Ok();
+}
+
+Status Follower::CompareAll() {
+  const Progress progress("comparing the clusters");
+  while (!comparison_.has_seen_all()) {
+    const Status status = comparison_.ComparePage(copied());
+    RAFTKV_RETURN_IF_ERROR(status.reason() == Reason::kCompacted ? status
+                                                                 : UnlessTemporary(status));
+  }
+  return Status::Ok();
+}
+
+// Returns when the copy has all that was written before the call, and is equal at copied().
+Status Follower::Verify() {
+  const Progress progress("comparing the clusters");
+  RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+  for (const int64_t goal = newest_; copied() < goal || !comparison_.is_complete();) {
+    next_changed_keys_ = {};
+    RAFTKV_RETURN_IF_ERROR(Step(copied() < goal ? kFeedPatience : milliseconds(0)));
+  }
+  return Status::Ok();
+}
+
+// Returns false if a trial must go on, because the original is still changing.
+StatusOr<bool> Follower::Settle() {
+  // No client renews its lease now, and one that expired would make a revision.
+  if (options_.is_trial) RAFTKV_RETURN_IF_ERROR(held_leases_.emplace(original_).KeepAll().status());
+  RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+  const int64_t first = newest_;
+  if (options_.is_trial) {
+    std::this_thread::sleep_for(kQuietTime);
+    RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+    if (newest_ != first) return false;
+  }
+  RAFTKV_RETURN_IF_ERROR(UpdateAccounts(/*is_last=*/true));
+  StatusOr<int64_t> keys = int64_t{0};
+  do {
+    RAFTKV_RETURN_IF_ERROR(UnlessTemporary(keys.status()));
+    RAFTKV_RETURN_IF_ERROR(Verify());
+    keys = comparison_.CompareCounts(copied());
+  } while (!keys.ok());
+  RAFTKV_RETURN_IF_ERROR(UpdateLeases());
+  RAFTKV_RETURN_IF_ERROR(CheckCopy());
+  RAFTKV_RETURN_IF_ERROR(CopyCompaction());
+  RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+  if (options_.is_trial && newest_ != first) return false;
+  out_ << "compared " << *keys << " keys: the clusters are equal at revision " << copied()
+       << std::endl;
+  return true;
+}
+
+}  // namespace raftkv::tools::ctl

@@ -1,0 +1,40 @@
+// Writes the events of one cluster to another as transactions, through etcd's API alone.
+#pragma once
+
+#include <span>
+
+#include "tools/ctl/migrate/lease_mirror.h"
+#include "tools/ctl/migrate/side.h"
+
+namespace raftkv::tools::ctl {
+
+using EventSpan = std::span<const mvccpb::Event>;
+
+// Removes the events of the first revision from `events`, and returns them.
+EventSpan TakeRevision(EventSpan* events);
+
+// Both ways to write take the events of one revision.
+class TxnWriter {
+ public:
+  // Both must outlive this object.
+  TxnWriter(Side* target, LeaseMirror* leases) : target_(target), leases_(leases) {}
+
+  // Writes one transaction, or several if it would exceed etcd's default limits or change a key twice.
+  Status WriteInParts(EventSpan events);
+
+  // Makes exactly one revision, with the events' own number. The target must be at the one before.
+  // Returns false if the target made that revision without this call's last attempt: an earlier
+  // attempt may have been applied, or another client has written.
+  StatusOr<bool> WriteExactly(EventSpan events);
+
+ private:
+  Status AddOperation(const mvccpb::Event& event, etcdserverpb::TxnRequest* txn);
+  StatusOr<etcdserverpb::TxnResponse> SendAsOne(EventSpan events);
+  Status AddDeletions(EventSpan run, EventSpan revision, etcdserverpb::TxnRequest* txn);
+  StatusOr<int64_t> FindEndedLease(EventSpan events);
+
+  Side* const target_;
+  LeaseMirror* const leases_;
+};
+
+}  // namespace raftkv::tools::ctl
