@@ -1,5 +1,7 @@
 """Checks the cuts of one recording, and keeps the evidence of those that fail."""
 
+from __future__ import annotations
+
 import itertools
 import pathlib
 import shutil

@@ -62,7 +62,7 @@ def _may_tear(page: Write) -> bool:
 
 def _split(write: Write, unit: int) -> Iterator[Write]:
     borders = [0, *range(unit - write.offset % unit, len(write.data), unit), len(write.data)]
-    return (Write(write.offset + begin, write.data[begin:end]) for begin, end in itertools.pairwise(borders))
+    return (Write(write.offset + begin, write.data[begin:end]) for begin, end in zip(borders, borders[1:]))
 
 
 def cuttable(stretches: Sequence[Stretch]) -> range:
@@ -117,7 +117,7 @@ def candidates(stretches: Sequence[Stretch], fs: str, seed: str) -> Iterator[Cut
 def shares(total: int, weights: Sequence[int]) -> list[int]:
     """Divides `total` in proportion, after giving one to each."""
     rest, sums = total - len(weights), [0, *itertools.accumulate(weights)]
-    return [1 + rest * end // sums[-1] - rest * begin // sums[-1] for begin, end in itertools.pairwise(sums)]
+    return [1 + rest * end // sums[-1] - rest * begin // sums[-1] for begin, end in zip(sums, sums[1:])]
 
 
 def ignore_flushes(stretches: Sequence[Stretch]) -> list[Stretch]:

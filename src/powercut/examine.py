@@ -1,5 +1,7 @@
 """Starts the nodes on the host, on a copy of the files that a cut has left, and reads what they hold."""
 
+from __future__ import annotations
+
 import dataclasses
 import json
 import pathlib

@@ -70,7 +70,7 @@ def build(target: pathlib.Path, kernel: Kernel, fs: str, programs: dict[str, pat
         is_loader = "/ld-linux" in library
         files[library[1:] if is_loader else "lib/" + library.rpartition("/")[2]] = pathlib.Path(library)
     folders = {"proc", "sys", "dev", "mnt", "tmp", "modules"}
-    folders |= {str(parent) for name in files for parent in pathlib.Path(name).parents[:-1]}
+    folders |= {str(parent) for name in files for parent in list(pathlib.Path(name).parents)[:-1]}
     with open(target, "wb") as archive:
         for folder in sorted(folders):
             _add(archive, folder, stat.S_IFDIR | 0o755)

@@ -1,11 +1,14 @@
 """Decides whether what a node holds after a cut fits what its clients were told."""
 
+from __future__ import annotations
+
 import dataclasses
 import hashlib
 from collections.abc import Iterable
+from typing import Optional
 
 State = dict[str, str]  # the digest of each key's value
-History = list[dict[str, str | None]]  # what each step of a client changes; None deletes
+History = list[dict[str, Optional[str]]]  # what each step of a client changes; None deletes
 
 
 class Failure(Exception):

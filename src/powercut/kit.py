@@ -1,5 +1,7 @@
 """Finds the programs and the kernel that a run needs, or says what to install."""
 
+from __future__ import annotations
+
 import dataclasses
 import os
 import pathlib

@@ -3,6 +3,7 @@
 import base64
 import json
 import random
+from typing import Optional
 
 from .judge import History, digest_of
 
@@ -11,7 +12,7 @@ _SIZES = (0, 40, 100, 256, 256, 511, 512, 900, 1500, 2100, 3000, 7000, 20_000, 4
 # Every third client has keys like this. They make a MANIFEST's records span pages.
 _LONG_NAME = "-long" * 600
 
-Step = dict[str, bytes | None]  # None deletes the key
+Step = dict[str, Optional[bytes]]  # None deletes the key
 
 
 def make_steps(client: int, count: int, seed: str) -> list[Step]:

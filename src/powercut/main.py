@@ -1,5 +1,7 @@
 """Runs the whole test: records the scenarios, and then checks their cuts."""
 
+from __future__ import annotations
+
 import argparse
 import contextlib
 import functools

@@ -1,5 +1,7 @@
 """Describes a scenario's nodes, and runs them on the host."""
 
+from __future__ import annotations
+
 import base64
 import dataclasses
 import http.client

@@ -1,5 +1,7 @@
 """Parses the command line."""
 
+from __future__ import annotations
+
 import argparse
 import difflib
 import pathlib

@@ -1,5 +1,7 @@
 """Stores what a scenario has done to its disk, so that any cut of it can be checked again."""
 
+from __future__ import annotations
+
 import dataclasses
 import json
 import mmap

@@ -1,5 +1,7 @@
 """Prints the progress, the failures and the result."""
 
+from __future__ import annotations
+
 import argparse
 import pathlib
 import shlex

@@ -1,5 +1,7 @@
 """Gives scenarios their means: nodes and clients on the host to prepare, and in the guest to be recorded."""
 
+from __future__ import annotations
+
 import pathlib
 import random
 import shlex

@@ -1,5 +1,7 @@
 """Reads and writes logs of a disk's writes, in the format of Linux's dm-log-writes, which QEMU uses."""
 
+from __future__ import annotations
+
 import dataclasses
 import struct
 from collections.abc import Iterable, Iterator
