@@ -4,11 +4,14 @@ import os
 import pathlib
 import re
 import select
+import socket
 import subprocess
+import threading
 import time
 
-from .kit import Kit
-from .processes import CannotRun, spawn
+from . import nbd
+from .kit import QEMU, Kit
+from .processes import CannotRun, run, spawn
 
 # Most of these only save time under emulation. Code at a random address would be translated at each start.
 _KERNEL_FLAGS = ("console=ttyS0 loglevel=1 panic=-1 mitigations=off nokaslr init_on_alloc=0 cryptomgr.notests "
@@ -20,18 +23,18 @@ def _option(path: pathlib.Path) -> str:
 
 
 class Guest:
-    """QEMU appends each write and flush of `disk` to `log`. Files come and go through `transfer`."""
+    """Each write and flush of `disk` is appended to `log`. Files come and go through `transfer`."""
 
     def __init__(self, kit: Kit, initramfs: pathlib.Path, disk: pathlib.Path, log: pathlib.Path,
                  transfer: pathlib.Path, memory_mib: int) -> None:
         self.uses_kvm = os.access("/dev/kvm", os.R_OK | os.W_OK)
+        self._disk, self._log = disk, log
+        # RHEL's QEMU has only a few block drivers.
+        self._qemu_can_log = "blklogwrites" in run(kit.programs[QEMU], "-drive", "format=help")[1]
         command = [
-            kit.programs["qemu-system-x86_64"], "-smp", 1, "-m", memory_mib, "-nodefaults", "-no-user-config",
+            kit.programs[QEMU], "-smp", 1, "-m", memory_mib, "-nodefaults", "-no-user-config",
             "-nic", "none", "-display", "none", "-serial", "stdio", "-no-reboot",
             "-kernel", kit.kernel.image, "-initrd", initramfs, "-append", _KERNEL_FLAGS,
-            "-blockdev", "driver=blklogwrites,node-name=logged,log-sector-size=512,"
-            f"file.driver=file,file.filename={_option(disk)},file.cache.no-flush=on,"
-            f"log.driver=file,log.filename={_option(log)},log.cache.no-flush=on",
             # Merged requests could reach the log in another order than the guest has sent them.
             "-device", "virtio-blk-pci,drive=logged,write-cache=on,discard=off,write-zeroes=off,request-merging=off,"
             "ioeventfd=off",
@@ -48,7 +51,18 @@ class Guest:
         self._boot(*command, "-accel", "tcg", "-cpu", "Westmere")
 
     def _boot(self, *command: object, seconds: float = 600) -> None:
-        self._process = spawn(*command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+        console = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 0}
+        if self._qemu_can_log:
+            drive = ("driver=blklogwrites,node-name=logged,log-sector-size=512,"
+                     f"file.driver=file,file.filename={_option(self._disk)},file.cache.no-flush=on,"
+                     f"log.driver=file,log.filename={_option(self._log)},log.cache.no-flush=on")
+            self._process = spawn(*command, "-blockdev", drive, **console)
+        else:
+            server, client = socket.socketpair()
+            threading.Thread(target=nbd.serve, args=(server, self._disk, self._log), daemon=True).start()
+            with client:
+                drive = f"driver=nbd,node-name=logged,server.type=fd,server.str={client.fileno()}"
+                self._process = spawn(*command, "-blockdev", drive, pass_fds=[client.fileno()], **console)
         self._answer(seconds)
 
     def _answer(self, seconds: float) -> tuple[int, str]:

@@ -6,24 +6,16 @@ import dataclasses
 import os
 import pathlib
 import platform
-import re
 import shutil
 from collections.abc import Iterable
 
+from .distributions import find_distribution
+from .kernel import Kernel, advice_for_unreadable, find_kernel
 from .processes import CannotRun
 
 HELPER = "raftkv-powercut-guest"
 DROP_SYNC = "raftkv-powercut-drop-sync.so"
-_PACKAGES = {"qemu-system-x86_64": "qemu-system-x86", "busybox": "busybox-static", "etcd": "etcd-server",
-             "mkfs.ext4": "e2fsprogs", "mkfs.xfs": "xfsprogs", "mkfs.btrfs": "btrfs-progs"}
-_UNPACK_KERNEL = """  apt-get download $(apt-cache depends linux-image-cloud-amd64 | sed -n 's/.*Depends: //p')
-  dpkg-deb -x linux-image-*.deb kernel"""
-
-
-@dataclasses.dataclass(frozen=True)
-class Kernel:
-    image: pathlib.Path
-    modules: pathlib.Path
+QEMU = "qemu-system-x86_64"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -32,15 +24,10 @@ class Kit:
     programs: dict[str, pathlib.Path]
 
 
-def find_kernel(root: pathlib.Path) -> Kernel | None:
-    """Returns the newest kernel below `root` that can be read and has its modules."""
-    images = sorted(root.glob("boot/vmlinuz-*"), key=lambda path: list(map(int, re.findall(r"\d+", path.name))))
-    for image in reversed(images):
-        for folder in ("lib/modules", "usr/lib/modules"):
-            modules = root / folder / image.name.removeprefix("vmlinuz-")
-            if modules.is_dir() and os.access(image, os.R_OK):
-                return Kernel(image, modules)
-    return None
+def _find_program(name: str) -> str | None:
+    # An ordinary user's PATH lacks mkfs. RHEL's QEMU is /usr/libexec/qemu-kvm.
+    path = os.environ.get("PATH", os.defpath) + ":/usr/sbin:/sbin:/usr/libexec"
+    return shutil.which(name, path=path) or (shutil.which("qemu-kvm", path=path) if name == QEMU else None)
 
 
 def find_kit(own_folder: pathlib.Path, bin_folder: pathlib.Path, kernel_root: pathlib.Path, fs: str,
@@ -57,26 +44,24 @@ def find_kit(own_folder: pathlib.Path, bin_folder: pathlib.Path, kernel_root: pa
         if not programs[name].exists():
             raise CannotRun(f"{own_folder} has no {name}; install raftkv-powercut again")
 
-    wanted = {name: name for name in ("qemu-system-x86_64", "busybox", f"mkfs.{fs}")} | {"etcd": each for each in etcd}
-    packages = []
+    wanted = {name: name for name in (QEMU, "busybox", f"mkfs.{fs}")} | {"etcd": each for each in etcd}
+    missing = []
     for name, given in wanted.items():
-        # An ordinary user's PATH lacks mkfs.
-        if found := shutil.which(given, path=os.environ.get("PATH", os.defpath) + ":/usr/sbin:/sbin"):
+        if found := _find_program(given):
             programs[name] = pathlib.Path(found).absolute()
         elif given != name:
             raise CannotRun(f"--etcd: {given} is not a program")
         else:
-            packages.append(_PACKAGES[name])
-    kernel = find_kernel(kernel_root)
-    advice = []
-    if packages:
-        advice.append("Programs are missing. On Debian, install them as root:\n"
-                      f"  apt-get install --no-install-recommends {' '.join(packages)}")
-    if "etcd-server" in packages:
+            missing.append(name)
+    kernel, distribution = find_kernel(kernel_root), find_distribution()
+    advice = [distribution.advice_to_install(missing)] if missing else []
+    if "etcd" in missing:
         advice.append("Only the scenario swap and --system etcd need etcd; --etcd takes one from elsewhere.")
     if kernel is None:
-        advice.append(f"{kernel_root} has no readable boot/vmlinuz-VERSION with lib/modules/VERSION. Unpack a kernel, "
-                      f"which needs no root, and add --kernel kernel:\n{_UNPACK_KERNEL}")
+        advice.append(advice_for_unreadable(kernel_root) or f"{kernel_root} has no lib/modules/VERSION with a vmlinuz "
+                      "in it or a boot/vmlinuz-VERSION.")
+        advice.append("\n  ".join(["Unpack a kernel if you have none that you can read. That needs no root. Then add "
+                                   "--kernel kernel:", *distribution.unpack_kernel]))
     if advice or kernel is None:
         raise CannotRun("\n".join(advice))
     return Kit(kernel, programs)

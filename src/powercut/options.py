@@ -82,7 +82,8 @@ def _make_parser(version: str) -> _Parser:
         help="The folder with raftkvd, raftkvctl and raftkv-dump (default: that of this program)")
     add("--etcd", metavar="TEXT", default="etcd", help="The program for --system etcd and for the scenario swap")
     add("--kernel", metavar="TEXT", type=_path, default="/",
-        help="A folder with boot/vmlinuz-VERSION and lib/modules/VERSION, such as an unpacked package")
+        help="A folder with lib/modules/VERSION, and with vmlinuz in that or boot/vmlinuz-VERSION, such as an unpacked "
+             "package")
     add("--lying-disk", action="store_true", help="The disk ignores flushes. The run must then fail")
     add("--drop-sync", metavar="TEXT", default="",
         help="Take out raftkv's syncs of the files with such a name, as in '*.log', to see the run fail")

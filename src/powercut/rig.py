@@ -10,7 +10,7 @@ from .disk import Disk, read_image
 from .guest import Guest
 from .judge import Failure
 from .kit import HELPER, Kit
-from .processes import must
+from .processes import CannotRun, must
 from .write_log import FS_BYTES, SECTOR, Write
 
 # ext4 gets the blocks of a large disk. Its journal is small, so that it wraps around and is quickly replayed.
@@ -38,6 +38,17 @@ class Rig:
         initramfs.build(root, kit.kernel, fs, programs)
         self._guest = Guest(kit, root, self.disk.path, self._log, self._transfer, memory_mib)
         root.unlink()
+        self._require("test -b /dev/vdb", "virtio disks (the modules virtio_pci and virtio_blk)", "--kernel")
+        self._require(f"grep -qw {fs} /proc/filesystems", fs, "--fs or --kernel")
+
+    def _require(self, test: str, what: str, flags: str) -> None:
+        code, said = self._guest.run(f"{test} || {{ cat /insmod.log; false; }}")
+        if code != 0:
+            self.close()
+            modules = self.kit.kernel.modules
+            raise CannotRun(f"Linux {modules.name} has no driver for {what}, built in or in {modules}. Install or "
+                            "unpack the package with its modules (Ubuntu: linux-modules; RHEL and Fedora: "
+                            f"kernel-modules-core), or choose another {flags}\n{said}".strip())
 
     @property
     def shell(self) -> Guest:

@@ -9,7 +9,8 @@ import subprocess
 import pytest
 from powercut import initramfs
 from powercut.guest import Guest
-from powercut.kit import Kit, find_kernel
+from powercut.kernel import find_kernel
+from powercut.kit import Kit
 
 REPO = pathlib.Path(__file__).resolve().parents[2]
 MODULES = ("overlay bridge br_netfilter veth iptable_filter iptable_nat iptable_raw xt_addrtype xt_conntrack "

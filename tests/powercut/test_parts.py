@@ -9,7 +9,7 @@ from powercut import cuts, files, load, write_log
 from powercut.cuts import Cut
 from powercut.disk import Disk, read_image
 from powercut.judge import Failure, Told, judge
-from powercut.kit import find_kernel
+from powercut.kernel import find_kernel
 from powercut.options import parse_options
 from powercut.write_log import MARK_OFFSET, PAGE, SECTOR, Stretch, Write
 
