@@ -14,7 +14,7 @@ _INIT = b"""#!/bin/busybox sh
 /bin/busybox --install -s /bin
 export PATH=/bin RAFTKV_POWERCUT_GUEST=1
 mount -t proc proc /proc; mount -t sysfs sys /sys; mount -t devtmpfs dev /dev; mount -t cgroup2 cgroup /sys/fs/cgroup
-for module in /modules/*; do insmod $module; done >/insmod.log 2>&1
+for module in $(find /modules -type f | sort); do insmod $module; done >/insmod.log 2>&1
 # XFS then writes back its metadata within a short scenario too, and has less of its log to replay.
 sysctl -qew fs.xfs.xfssyncd_centisecs=100
 ip link set lo up; stty -echo; echo "@@ 0"
