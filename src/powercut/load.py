@@ -13,6 +13,9 @@ _SIZES = (0, 40, 100, 256, 256, 511, 512, 900, 1500, 2100, 3000, 7000, 20_000, 4
 _LONG_NAME = "-long" * 600
 
 Step = dict[str, Optional[bytes]]  # None deletes the key
+VALUE_BYTES_MAX = 1 << 20
+# No step of a scenario has a larger value or more operations.
+LARGEST_STEP: Step = {"a": bytes(VALUE_BYTES_MAX), "b": b"", "c": b""}
 
 
 def make_steps(client: int, count: int, seed: str) -> list[Step]:

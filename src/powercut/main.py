@@ -6,6 +6,7 @@ import argparse
 import contextlib
 import functools
 import hashlib
+import os
 import pathlib
 import shutil
 import signal
@@ -25,7 +26,9 @@ from .processes import CannotRun, stop_all
 from .recording import Recording, Setup, read_recording
 from .rig import Rig
 from .scenarios import SCENARIOS
+from .settings import Settings, gather
 from .stage import Stage
+from .trial import try_settings
 
 _PROGRESS_SECONDS = 10
 Item = TypeVar("Item")
@@ -33,9 +36,10 @@ Result = TypeVar("Result")
 
 
 class Run:
-    def __init__(self, options: argparse.Namespace, scratch: pathlib.Path, pool: futures.Executor) -> None:
+    def __init__(self, options: argparse.Namespace, settings: Settings, scratch: pathlib.Path,
+                 pool: futures.Executor) -> None:
         self.checkers: list[Checker] = []
-        self._options, self._scratch, self._pool = options, scratch, pool
+        self._options, self._settings, self._scratch, self._pool = options, settings, scratch, pool
         self._rigs: dict[int, Rig] = {}
         self._planned = 0
         needs_etcd = options.system == "etcd" or "swap" in options.scenarios
@@ -71,12 +75,13 @@ class Run:
         setup = Setup(scenario, options.system, program, self._kit.kernel.modules.name, options.fs,
                       options.mount_options, options.drop_sync, seed)
         # A recording of another setup may hold a failure, so it must not be replaced.
-        variant = hashlib.sha256(repr(setup).encode()).hexdigest()[:8]
+        texts = sorted(each.text for each in self._settings.passed)
+        variant = hashlib.sha256("".join(map(repr, [setup, *texts])).encode()).hexdigest()[:8]
         folder = options.dir / f"{options.fs}-{scenario}-{seed}-{variant}"
         if recording := read_recording(folder):
             report.say(f"using the recording {folder.name}")
             return recording
-        stage = Stage(self._rig(), setup)
+        stage = Stage(self._rig(), setup, self._settings.passed)
         report.say(f"recording {scenario}")
         try:
             SCENARIOS[scenario](stage)
@@ -104,6 +109,9 @@ class Run:
         """Makes new recordings, with the next seed, for as long as --cuts is not reached."""
         seed, wanted = self._options.seed, self._options.cuts
         report.say(f"{self._options.system} on {self._options.fs}, seed {seed}")
+        try_settings(self._kit, self._server, self._settings, self._scratch)
+        for line in report.settings_lines(self._settings, []):
+            report.say(line)
         self._record_and_check(seed, wanted)
         while wanted and not any(checker.failures for checker in self.checkers):
             if (missing := wanted - sum(checker.checked for checker in self.checkers)) == 0:
@@ -130,7 +138,7 @@ def _scratch_place() -> str | None:
     return None
 
 
-def _run(options: argparse.Namespace) -> list[Checker]:
+def _run(options: argparse.Namespace) -> tuple[list[Checker], Settings]:
     recording = None
     if options.replay:
         if not (recording := read_recording(options.replay)):
@@ -138,9 +146,12 @@ def _run(options: argparse.Namespace) -> list[Checker]:
         setup = recording.setup
         options.system, options.fs, options.mount_options = setup.system, setup.fs, setup.mount_options
         options.scenarios = []
+        settings = Settings(list(dict.fromkeys(each for node in recording.nodes for each in node.settings)))
+    else:
+        settings = gather(options.system, options.node_flag, options.node_env, os.environ)
     with tempfile.TemporaryDirectory(prefix=f"{PROGRAM}-", dir=_scratch_place()) as scratch:
         pool = futures.ThreadPoolExecutor(options.jobs)
-        run = Run(options, pathlib.Path(scratch), pool)
+        run = Run(options, settings, pathlib.Path(scratch), pool)
         try:
             if recording:
                 run.replay(recording)
@@ -151,7 +162,7 @@ def _run(options: argparse.Namespace) -> list[Checker]:
             stop_all()
             pool.shutdown(cancel_futures=True)
             run.close()
-    return run.checkers
+    return run.checkers, settings
 
 
 def main(version: str) -> int:
@@ -161,7 +172,7 @@ def main(version: str) -> int:
     is_temporary = options.dir is None
     try:
         options.dir = options.dir or pathlib.Path(tempfile.mkdtemp(prefix=f"{PROGRAM}-"))
-        checkers = _run(options)
+        checkers, settings = _run(options)
     except (CannotRun, OSError) as error:
         print(f"{PROGRAM}: {error}", file=sys.stderr)
         return 2
@@ -171,5 +182,5 @@ def main(version: str) -> int:
     finally:
         if is_temporary and options.dir and not any(options.dir.glob("*/cut-*")):
             shutil.rmtree(options.dir)
-    print(report.result(checkers))
+    print(report.result(checkers, settings))
     return 1 if any(checker.failures for checker in checkers) else 0

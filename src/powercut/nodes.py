@@ -7,6 +7,7 @@ import dataclasses
 import http.client
 import json
 import pathlib
+import random
 import socket
 import subprocess
 import time
@@ -16,8 +17,21 @@ from typing import Any
 from .judge import Failure, State, digest_of
 from .kit import Kit
 from .processes import CannotRun, spawn
+from .settings import Setting, flag
 
 _PATIENCE_SECONDS = 90
+
+
+def random_address() -> str:
+    """Runs that go on at the same time must not meet on the host, whatever their seeds are."""
+    return "127." + ".".join(str(random.SystemRandom().randrange(1, 255)) for _ in range(3))
+
+
+@dataclasses.dataclass(frozen=True)
+class Launch:
+    arguments: list[str]
+    variables: dict[str, str]
+    config: str  # the text of the config file
 
 
 @dataclasses.dataclass(frozen=True)
@@ -29,6 +43,7 @@ class Node:
     number: int
     founders: int  # the members of --initial-cluster
     flags: list[str]  # {data} stands for the folder that has all nodes' directories
+    settings: list[Setting] = dataclasses.field(default_factory=list)  # the user's
 
     @property
     def name(self) -> str:
@@ -56,7 +71,20 @@ class Node:
         return [*self.identity(data), f"--listen-peer-urls={self.peer_url(self.number)}",
                 f"--listen-client-urls={self.url}", f"--advertise-client-urls={self.url}",
                 f"--heartbeat-interval={heartbeat_ms}", f"--election-timeout={10 * heartbeat_ms}", *ours,
-                *(flag.replace("{data}", str(data)) for flag in self.flags)]
+                *(each.replace("{data}", str(data)) for each in self.flags)]
+
+    def launch(self, data: object, heartbeat_ms: int, config_path: object) -> Launch:
+        """Adds the user's settings, each in the form in which it was given. The caller writes the config file."""
+        arguments = self.arguments(data, heartbeat_ms) + [each.text for each in self.settings if each.form == "flag"]
+        config = [each.text for each in self.settings if each.is_in_file]
+        if config and self.program == "etcd":
+            # With a config file, etcd ignores its flags, and 3.4 has the gateway off.
+            config += [f"{each.name}: {each.value if each.value.isdigit() else json.dumps(each.value)}"
+                       for each in map(flag, arguments)] + ["enable-grpc-gateway: true"]
+            arguments = []
+        return Launch([f"--config-file={config_path}", *arguments] if config else arguments,
+                      {each.key: each.value for each in self.settings if each.form == "variable"},
+                      "".join(line + "\n" for line in config))
 
 
 class HostNodes:
@@ -80,8 +108,12 @@ class HostNodes:
             socket.create_server((node.address, node.port)).close()
         except OSError as error:
             raise CannotRun(f"can't listen at {node.url}: {error.strerror}") from error
+        config_path = self._data / f"{node.name}.conf"
+        launch = node.launch(self._data, 20, config_path)
+        if launch.config:
+            config_path.write_bytes(launch.config.encode())
         with open(self._data / f"{node.name}.log", "ab") as log:
-            self._running[node.name] = spawn(self._kit.programs[node.program], *node.arguments(self._data, 20),
+            self._running[node.name] = spawn(self._kit.programs[node.program], *launch.arguments, env=launch.variables,
                                              stdout=log)
 
     def stop(self, node: Node) -> None:
@@ -93,9 +125,9 @@ class HostNodes:
         return "\n".join((self._data / f"{name}.log").read_text(errors="replace").splitlines()[-3:])
 
     def wait_for(self, node: Node, what: str, path: str, body: str | None = None,
-                 accepts: Callable[[bytes], bool] = lambda _: True) -> bytes:
+                 accepts: Callable[[bytes], bool] = lambda _: True, seconds: int = _PATIENCE_SECONDS) -> bytes:
         """Repeats a request until it succeeds, and returns the answer."""
-        end, pause, answer = time.monotonic() + _PATIENCE_SECONDS, 0.01, b""
+        end, pause, answer = time.monotonic() + seconds, 0.01, b""
         while time.monotonic() < end:
             for name, process in self._running.items():
                 if process.poll() is not None:
@@ -113,7 +145,7 @@ class HostNodes:
                 connection.close()
             time.sleep(pause)
             pause = min(pause * 1.2, 0.2)
-        raise Failure(f"{node.name} did not {what} within {_PATIENCE_SECONDS} s: {answer[:200]!r}\n"
+        raise Failure(f"{node.name} did not {what} within {seconds} s: {answer[:200]!r}\n"
                       + self._last_words(node.name))
 
     def call(self, node: Node, what: str, path: str, **fields: object) -> Any:

@@ -6,6 +6,8 @@ import argparse
 import difflib
 import pathlib
 import random
+import re
+import sys
 import textwrap
 from typing import NoReturn
 
@@ -35,8 +37,8 @@ class _Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
         if message.startswith("unrecognized arguments: "):
             flag = message.split()[2].partition("=")[0]
-            for similar in difflib.get_close_matches(flag, self._option_string_actions, 1):
-                message += f"; did you mean {similar}?"
+            similar = difflib.get_close_matches(flag, self._option_string_actions, 1)
+            message += f"; did you mean {similar[0]}?" if similar else "; a node's flag goes after --node-flag"
         self.exit(2, f"{PROGRAM}: {message} (--help lists the flags)\n")
 
 
@@ -55,6 +57,24 @@ def _cut(text: str) -> Cut:
 
 def _path(text: str) -> pathlib.Path:
     return pathlib.Path(text).expanduser().absolute()
+
+
+def _node_flag(text: str) -> str:
+    if not re.fullmatch(r"--?\w[\w.-]*(=.*)?", text) or re.search(r"\s--\w", text):
+        raise argparse.ArgumentTypeError("give one flag each time, as --name=value, or as --name for a switch")
+    return text
+
+
+def _node_variable(text: str) -> str:
+    if not re.match(r"[A-Za-z_]\w*=", text):
+        raise argparse.ArgumentTypeError("give it as NAME=value")
+    return text
+
+
+def _join_node_flags(arguments: list[str]) -> list[str]:
+    """argparse would take the word after --node-flag for a flag of this program."""
+    words = iter(arguments)
+    return [f"{word}={next(words, '')}" if word == "--node-flag" else word for word in words]
 
 
 def _make_parser(version: str) -> _Parser:
@@ -78,6 +98,10 @@ def _make_parser(version: str) -> _Parser:
              "folder, which stays only after a failure)")
     add("--system", metavar="TEXT", choices=("raftkv", "etcd"), default="raftkv",
         help=f"What to test: raftkv, or etcd, which has the scenarios {', '.join(FOR_ETCD)}")
+    add("--node-flag", metavar="TEXT", type=_node_flag, action="append", default=[],
+        help="A flag for every node, as --name=value; --config-file=FILE tests that file's settings. May be repeated")
+    add("--node-env", metavar="TEXT", type=_node_variable, action="append", default=[],
+        help="A variable for every node, as NAME=value. May be repeated. The nodes also inherit ETCD_* and RAFTKV_*")
     add("--bin", metavar="TEXT", type=_path,
         help="The folder with raftkvd, raftkvctl and raftkv-dump (default: that of this program)")
     add("--etcd", metavar="TEXT", default="etcd", help="The program for --system etcd and for the scenario swap")
@@ -94,7 +118,7 @@ def _make_parser(version: str) -> _Parser:
 
 def parse_options(version: str, arguments: list[str] | None = None) -> argparse.Namespace:
     parser = _make_parser(version)
-    options = parser.parse_args(arguments)
+    options = parser.parse_args(_join_node_flags(sys.argv[1:] if arguments is None else arguments))
     known = FOR_ETCD if options.system == "etcd" else tuple(SCENARIOS)
     names = [name.strip() for name in options.scenarios.split(",")]
     options.scenarios = list(known if names == ["all"] else dict.fromkeys(names))
@@ -105,6 +129,8 @@ def parse_options(version: str, arguments: list[str] | None = None) -> argparse.
         parser.error(f"{len(options.scenarios)} scenarios need at least as many --cuts; or choose with --scenarios")
     if (options.replay is None) != (options.cut is None):
         parser.error("--replay and --cut need each other")
+    if options.replay and (options.node_flag or options.node_env):
+        parser.error("--replay uses the settings of the recording; leave out --node-flag and --node-env")
     if options.drop_sync and options.system == "etcd":
         parser.error("--drop-sync does not work with etcd, which syncs without the C library")
     if not (options.mount_options + options.drop_sync).isprintable() or not options.mount_options:

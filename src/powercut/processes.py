@@ -6,7 +6,7 @@ import threading
 import weakref
 from typing import Any
 
-# Variables such as ETCD_NAME would change what the nodes do.
+# Variables such as ETCD_NAME would change what the nodes do. settings.py chooses those that they get.
 _ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("ETCD", "RAFTKVCTL_"))}
 _started: "weakref.WeakSet[subprocess.Popen[bytes]]" = weakref.WeakSet()
 _lock = threading.Lock()
@@ -19,12 +19,12 @@ class CannotRun(Exception):
 
 def spawn(*command: object, **options: Any) -> "subprocess.Popen[bytes]":
     options.setdefault("stdin", subprocess.DEVNULL)
+    options["env"] = _ENVIRONMENT | options.get("env", {})
     with _lock:
         if stopping.is_set():
             raise CannotRun("interrupted")
         try:
-            process = subprocess.Popen([str(word) for word in command], env=_ENVIRONMENT, stderr=subprocess.STDOUT,
-                                       **options)
+            process = subprocess.Popen([str(word) for word in command], stderr=subprocess.STDOUT, **options)
         except OSError as error:
             raise CannotRun(f"can't start {command[0]}: {error.strerror}") from error
         _started.add(process)

@@ -11,6 +11,7 @@ from . import write_log
 from .judge import History
 from .nodes import Node
 from .processes import CannotRun
+from .settings import Setting
 
 LOG_NAME = "writes.log"
 _NOTES_NAME = "recording.json"
@@ -18,7 +19,7 @@ _NOTES_NAME = "recording.json"
 
 @dataclasses.dataclass(frozen=True)
 class Setup:
-    """A recording is used again only if all of this is the same."""
+    """A recording is used again only if all of this is the same, and the user's settings too."""
 
     scenario: str
     system: str
@@ -54,7 +55,9 @@ def read_recording(folder: pathlib.Path) -> Recording | None:
     """Returns None if there is no finished recording."""
     try:
         notes = json.loads((folder / _NOTES_NAME).read_text())
+        for node in notes["nodes"]:
+            node["settings"] = [Setting(**each) for each in node.get("settings", [])]
         return Recording(folder, Setup(**notes["setup"]), [Node(**node) for node in notes["nodes"]],
                          notes["histories"], notes["met"])
-    except (OSError, ValueError, KeyError, TypeError):
+    except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return None

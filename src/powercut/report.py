@@ -12,6 +12,8 @@ import time
 from .checker import Checker
 from .cuts import Cut
 from .judge import Failure
+from .recording import Recording
+from .settings import Settings
 
 _lock = threading.Lock()
 _began = time.monotonic()
@@ -39,13 +41,28 @@ def say_failure(program: str, options: argparse.Namespace, checker: Checker, cut
     say(f"FAIL: {checker.recording.setup.scenario}, cut {cut}:\n" + textwrap.indent("\n".join(lines), " " * 8))
 
 
-def result(checkers: list[Checker]) -> str:
+def settings_lines(settings: Settings, recordings: list[Recording]) -> list[str]:
+    """Names what the nodes get of the user's settings, and what they don't get and why."""
+    lines = []
+    for setting in settings.passed:
+        without = [each.setup.scenario for each in recordings if setting not in each.nodes[-1].settings]
+        clash = f"overridden by the scenario {', '.join(dict.fromkeys(without))}"
+        if without and len(without) == len(recordings):
+            lines.append(f"NOT TESTED: {setting.key} ({clash})")
+        else:
+            lines.append(f"setting: {' '.join(setting.text.split())}" + (f" ({clash})" if without else ""))
+    return lines + [f"NOT TESTED: {', '.join(keys)} ({reason})" for reason, keys in settings.left_out.items()]
+
+
+def result(checkers: list[Checker], settings: Settings) -> str:
     lines = ["", f"{'scenario':12} {'cuts':>6} {'failed':>6} {'starts':>6} {'aimed flushes':>14}  met"]
     for each in checkers:
         aimed = f"{len(each.covered & each.aimed)} of {len(each.aimed)}"
         met = ", ".join(f"{what}: {count}" for what, count in each.recording.met.items())
         lines.append(f"{each.recording.setup.scenario:12} {each.checked:6} {each.failures:6} {each.starts:6} "
                      f"{aimed:>14}  {met}")
+    if named := settings_lines(settings, [each.recording for each in checkers]):
+        lines += ["", *named]
     setup = checkers[0].recording.setup
     failures, checked = sum(each.failures for each in checkers), sum(each.checked for each in checkers)
     return "\n".join([*lines, "", f"{'FAIL' if failures else 'PASS'}: {setup.system} on {setup.fs} "

@@ -9,6 +9,7 @@ import tarfile
 from collections.abc import Callable
 
 from .files import GUEST_FOLDER
+from .load import VALUE_BYTES_MAX
 from .nodes import Node
 from .processes import must
 from .stage import Stage
@@ -29,8 +30,8 @@ def _metric(node: Node, name: str) -> str:
 
 
 def _logged(node: Node, pattern: str) -> str:
-    """Gives the number that follows the pattern in the node's log."""
-    return f"sed -n 's/.*{pattern}\\([0-9]*\\).*/\\1/p' /tmp/{node.name}.log | tail -n 1"
+    """Gives the largest number after the pattern in the node's log. With --heal, a node opens its data twice."""
+    return f"sed -n 's/.*{pattern}\\([0-9]*\\).*/\\1/p' /tmp/{node.name}.log | sort -n | tail -n 1"
 
 
 def _small_node(stage: Stage) -> Node:
@@ -62,7 +63,7 @@ def puts(stage: Stage) -> None:
     stage.write(node, 20)
     stage.post(node, "/v3/kv/compaction", '{"revision": 50, "physical": true}')
     stage.post(node, "/v3/maintenance/defragment")
-    stage.write(node, 8, last_value_bytes=1 << 20)
+    stage.write(node, 8, last_value_bytes=VALUE_BYTES_MAX)
     if stage.setup.system == "etcd":
         stage.require("commits", _metric(node, "etcd_disk_backend_commit_duration_seconds_count"))
         stage.require("snapshots", f"ls {GUEST_FOLDER}/n1/member/snap/*.snap | wc -l")
@@ -187,7 +188,7 @@ def heal(stage: Stage) -> None:
 
 def migration(stage: Stage) -> None:
     """A node starts on a directory of format 1. tests/powercut/make_sample.py has made that."""
-    node = stage.node(*_SMALL)
+    node = stage.node(*_SMALL, without="--hold-upgrades")  # a hold would keep format 1
     with tarfile.open(fileobj=io.BytesIO(pkgutil.get_data(__package__, "format-1.tar.xz") or b"")) as sample:
         sample.extractall(stage.prepared)
     stage.add_old_writes(json.loads((stage.prepared / "history.json").read_text()))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import pathlib
 import random
 import shlex
@@ -11,24 +12,24 @@ from . import cuts, load, write_log
 from .files import GUEST_FOLDER
 from .judge import History
 from .kit import DROP_SYNC, HELPER
-from .nodes import HostNodes, Node
+from .nodes import HostNodes, Node, random_address
 from .processes import CannotRun
 from .recording import LOG_NAME, Recording, Setup
 from .rig import Rig
+from .settings import Setting, flag
 
 _CLIENTS = 3
 _HEARTBEAT_MS = 500  # nodes are slow under emulation
 
 
 class Stage:
-    def __init__(self, rig: Rig, setup: Setup) -> None:
+    def __init__(self, rig: Rig, setup: Setup, settings: list[Setting]) -> None:
         self.kit, self.setup = rig.kit, setup
         self.histories: list[History] = []
         self.prepared = rig.folder / "prepared"  # becomes the guest's folder of data
-        self._rig = rig
+        self._rig, self._settings = rig, settings
         self._seed = f"{setup.seed}/{setup.scenario}"
-        # Runs that go on at the same time must not meet on the host, whatever their seeds are.
-        self._address = "127." + ".".join(str(random.SystemRandom().randrange(1, 255)) for _ in range(3))
+        self._address = random_address()
         self._nodes: dict[str, Node] = {}
         self._running: set[str] = set()
         self._met: dict[str, int] = {}
@@ -37,9 +38,12 @@ class Stage:
         shutil.rmtree(self.prepared, ignore_errors=True)
         self.prepared.mkdir()
 
-    def node(self, *flags: str, number: int = 1, founders: int = 1, program: str = "") -> Node:
+    def node(self, *flags: str, number: int = 1, founders: int = 1, program: str = "", without: str = "") -> Node:
+        """It gets the user's settings, except for `flags` and the flag `without`. Another `program` gets none."""
+        taken = {flag(each).name for each in (*flags, without)}
+        settings = [] if program else [each for each in self._settings if each.name not in taken]
         return Node(program or {"raftkv": "raftkvd", "etcd": "etcd"}[self.setup.system], self._address, number,
-                    founders, list(flags))
+                    founders, list(flags), settings)
 
     def on_host(self) -> HostNodes:
         return HostNodes(self.kit, self.prepared)
@@ -56,8 +60,8 @@ class Stage:
 
     def enter_guest(self) -> None:
         """Makes a file system with what was prepared."""
-        for log in self.prepared.glob("*.log"):
-            log.unlink()
+        for path in [*self.prepared.glob("*.log"), *self.prepared.glob("*.conf")]:
+            path.unlink()
         self._entries = [*write_log.encode(self._rig.make_file_system(), self._early_marks), write_log.FLUSH_ENTRY]
         self._rig.mount()
         self._rig.copy_in(self.prepared, GUEST_FOLDER)
@@ -89,8 +93,16 @@ class Stage:
     def start(self, node: Node) -> None:
         self._nodes[node.name] = node
         self._running.add(node.name)
-        line = self.command(node.program, *node.arguments(GUEST_FOLDER, _HEARTBEAT_MS))
-        self.run(f"{line} >>/tmp/{node.name}.log 2>&1 & {node.name}=$!")
+        launch = node.launch(GUEST_FOLDER, _HEARTBEAT_MS, f"/tmp/{node.name}/config")
+        variables = shlex.join(f"{key}={value}" for key, value in launch.variables.items())
+        line = f"exec env {variables} {self.command(node.program, *launch.arguments)}"
+        # The console would cut a long line off, and act on control characters.
+        folder = self._rig.folder / "launch"
+        folder.mkdir(exist_ok=True)
+        (folder / "start").write_bytes(os.fsencode(line))
+        (folder / "config").write_bytes(launch.config.encode())
+        self._rig.copy_in(folder, f"/tmp/{node.name}")
+        self.run(f"sh /tmp/{node.name}/start >>/tmp/{node.name}.log 2>&1 & {node.name}=$!")
 
     def stop(self, node: Node) -> None:
         self._running.remove(node.name)

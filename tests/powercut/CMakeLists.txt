@@ -2,3 +2,4 @@
 raftkv_pytest(powercut_parts test_parts.py 120)
 raftkv_pytest(powercut_old_python test_old_python.py 120)
 raftkv_pytest(powercut_distributions test_distributions.py 120)
+raftkv_pytest(powercut_settings test_settings.py 120)

@@ -169,7 +169,9 @@ def test_the_newest_kernel_with_modules_is_taken(tmp_path):
 
 @pytest.mark.parametrize("line, message", [
     ("--fs zfs", "btrfs"), ("--cuts 0", "above 0"), ("--cuts 3", "at least as many"),
-    ("--sed 1", "did you mean --seed?"),
+    ("--sed 1", "did you mean --seed?"), ("--unsafe-no-fsync", "goes after --node-flag"),
+    ("--node-flag", "--name=value"), ("--node-flag heal", "--name=value"), ("--node-env GOGC", "NAME=value"),
+    ("--replay x --cut 1-none-0 --node-flag --heal", "settings of the recording"),
     ("--system etcd --scenarios heal", "choose from first-start"), ("--replay x", "need each other"),
     ("--replay x --cut 12", "such as"), ("--system etcd --drop-sync x", "does not work with etcd")])
 def test_a_wrong_command_line_is_explained(line, message, capsys):
