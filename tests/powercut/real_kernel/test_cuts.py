@@ -1,27 +1,12 @@
 """raftkv-powercut passes on each file system, and fails where it must."""
 
 import os
-import random
 import re
 import shlex
 import subprocess
 
 import pytest
-from places import BIN_DIR, KERNEL
-
-SEED = int(os.environ.get("RAFTKV_SEED", random.randrange(1, 1_000_000)))
-
-
-def run(*command):
-    """Returns the exit code and the output, which it also shows as it comes."""
-    print("\n" + shlex.join(map(str, command)))
-    with subprocess.Popen(list(map(str, command)), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as tool:
-        lines = [print(line, end="", flush=True) or line for line in tool.stdout]
-    return tool.returncode, "".join(lines)
-
-
-def powercut(*flags):
-    return run(BIN_DIR / "raftkv-powercut", "--kernel", KERNEL, "--seed", SEED, *flags)
+from tool import powercut, run
 
 
 @pytest.mark.parametrize("fs, scenarios, cuts", [("ext4", "all", 100), ("xfs", "recovery", 20),
