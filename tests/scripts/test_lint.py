@@ -76,7 +76,8 @@ class Repository:
 
 
 @pytest.fixture
-def repository(tmp_path):
+def repository(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "build/cache"))
     return Repository(tmp_path)
 
 
@@ -108,6 +109,18 @@ def test_a_finding_in_a_new_file_fails(repository, linter, name, text, finding):
     assert result.returncode == 1, result.stdout
     assert finding in result.stdout
     assert result.stdout.endswith(f"lint failed: {linter}\n")
+
+
+def test_a_pass_is_remembered_until_an_included_file_changes(repository):
+    repository.write({"src/old.h": "using Result = int;\n",
+                      "src/new.cc": '#include "old.h"\n\nResult New() { return 0; }\n'})
+    assert repository.lint().returncode == 0
+    [passed] = (repository.path / "build/cache/raftkv/tidy").iterdir()
+    os.utime(passed, (0, 0))
+    assert repository.lint().returncode == 0 and passed.stat().st_mtime == 0
+    repository.write({"src/old.h": "using Result = int*;\n"})
+    for _ in range(2):
+        assert "modernize-use-nullptr" in repository.lint().stdout
 
 
 @pytest.mark.parametrize("lock, code", [("  raftkv::MutexLock lock(&mutex);\n", 0), ("", 1)])
