@@ -4,7 +4,7 @@ import random
 import signal
 
 import pytest
-from harness.auth import outcome
+from harness.auth import ROOT_PASSWORD, Auth, add_users, outcome
 from harness.background import Background
 from harness.backups import QUICK, restored, values, wait_backed_up
 from harness.client import op_put, op_range
@@ -53,10 +53,10 @@ def test_a_read_only_copy_follows_compactions_and_outlasts_restarts(etcd, make_c
 
 class Straggler(Background):
     def __init__(self, client):
-        super().__init__((self._run, client))
+        super().__init__(*[(self._run, client)] * 3)
 
     def _run(self, client):
-        while not self._stop.wait(0.01):
+        while not self._stop.is_set():
             client.put(b"k", b"v")
 
 
@@ -64,13 +64,8 @@ def test_there_is_no_switch_while_a_client_writes(etcd, make_cluster):
     ours = make_cluster(1).start().nodes[0]
     tool = Migration(etcd.cluster, ours.cluster, "--trial").start().expect(FOLLOWING)
     with Straggler(etcd.client):
-        # The switch has to wait for the target, so a write falls into it however slow the machine is.
-        ours.pause()
-        tool.ctrl_c().expect("finishing")
-        before = revision_of(etcd.client)
-        wait_until(lambda: revision_of(etcd.client) > before + 50, "the client has written")
-        ours.resume()
-        tool.expect("not switching: the source is still changing").expect(FOLLOWING)
+        wait_until(lambda: ours.client.get(b"k"), "the client writes")
+        tool.ctrl_c().expect("not switching: the source is still changing").expect(FOLLOWING)
     tool.ctrl_c().ends_with(0)
     assert rows_of(ours.client) == rows_of(etcd.client)
 
@@ -83,6 +78,16 @@ def test_damage_to_a_key_that_nobody_changes_is_found(etcd, make_cluster):
     database.write_bytes(database.read_bytes().replace(b"a value at rest", b"a value at rust"))
     etcd.start()
     assert 'the clusters differ at key "old"' in tool.ends_with(3)
+
+
+@pytest.mark.parametrize("program", [OLD_ETCD, None], ids=["etcd", "raftkv"])
+def test_an_open_target_does_not_take_over_from_a_source_that_got_logins(make_cluster, monkeypatch, program):
+    old = make_cluster(1, etcd=program, bcrypt_cost=4, initial_cluster_token="old").start()
+    add_users(old.nodes[0].client)
+    monkeypatch.setenv("RAFTKVCTL_FROM_USER", f"root:{ROOT_PASSWORD}")
+    tool = Migration(old, make_cluster(1).start(), "--trial").start().expect(FOLLOWING)
+    Auth(old.nodes[0].client).AuthEnable()
+    assert "target would show the data" in tool.ctrl_c().ends_with(3)
 
 
 def test_what_can_not_be_a_trial_is_refused(etcd, make_cluster):

@@ -55,6 +55,7 @@ def test_a_client_can_not_tell_that_it_was_away_although_the_tool_and_etcd_are_k
     history.write(ours.client, 30)
     tool.expect("warning: the source may lack the writes after")
     etcd.start().wait_ready()
+    wait_current(etcd, ours)
     tool.ctrl_c().ends_with(0)
     assert_answers(etcd.client, answers(ours.client, history.compacted), history.compacted)
 
@@ -74,32 +75,50 @@ def test_revisions_beyond_etcds_limits_stay_whole(etcd, make_cluster):
     Leases(ours.client).revoke(lease)
     ours.client.txn(success=[op_delete(b"0010", b"1000"), op_put(b"1001", b""), op_delete(b"1010", b"3590")])
     ours.client.txn(success=[op_delete(b"1", b"\0"), op_put(b"1001", b"twice in one revision")])
+    ours.client.txn(success=[op_put(b"0005", b"and the other way round"), op_delete(b"0003", b"\0")])
     tool.ctrl_c().ends_with(0)
-    assert events_after(etcd.client, 1, 7) == events_after(ours.client, 1, 7)
-    assert revision_of(etcd.client) == 7 and not Leases(etcd.client).ids()
+    # prev_kv is not stored, and each server has its own rule for a key that a revision changes twice.
+    copied, made = ([event[:2] for event in events_after(node.client, 1, 8)] for node in (etcd, ours))
+    assert copied == made
+    assert revision_of(etcd.client) == 8 and not Leases(etcd.client).ids()
 
 
 def test_it_waits_and_warns_while_etcd_refuses_a_write(etcd, ours):
     stop_etcd(etcd)
     etcd.start(max_request_bytes=100_000).wait_ready()
-    tool = switch(etcd, ours, "--max-lag=1s")
+    tool = switch(etcd, ours, "--max-lag=1s", "--report-interval=1s")
     ours.client.put(b"large", bytes(200_000))
     tool.expect("warning: the source is not keeping up: it is 1 revisions")
     wait_until(lambda: "--max-request-bytes" in tool.output(), "it says why")
+    tool.ctrl_c().expect("finishing").expect("trying again").expect("trying again")
     stop_etcd(etcd)
     etcd.start().wait_ready()
-    tool.expect("equal at revision 2").ctrl_c().ends_with(0)
+    tool.expect("not switching: a call has failed").expect(WAY_BACK).expect("equal at revision 2").ctrl_c().ends_with(0)
     assert rows_of(etcd.client) == rows_of(ours.client)
+
+
+def test_a_stray_write_with_the_expected_key_and_revision_is_found(etcd, ours):
+    stop_etcd(etcd)
+    etcd.start(max_request_bytes=100_000).wait_ready()
+    tool = switch(etcd, ours)
+    ours.client.put(b"hot", bytes(200_000))
+    ours.client.put(b"hot", b"hides the difference")
+    tool.expect("--max-request-bytes")
+    etcd.client.put(b"hot", b"stray")
+    stop_etcd(etcd)
+    etcd.start()
+    assert 'differ at key "hot" in revision 2, because another client wrote' in tool.ends_with(3)
 
 
 def test_leases_end_at_etcd_only_when_they_end_at_raftkv(etcd, ours):
     tool = Migration(etcd.cluster, ours.cluster, "--way-back").start().expect(FOLLOWING)
-    held = Leases(etcd.client).grant(10).ID
+    held = Leases(etcd.client).grant(15).ID
     etcd.client.put(b"held", b"v", lease=held)
     tool.ctrl_c().expect(WAY_BACK)
     leases = Leases(ours.client)
-    ours.client.put(b"dropped", b"v", lease=leases.grant(12).ID)
+    ours.client.put(b"dropped", b"v", lease=leases.grant(17).ID)
     for ttl in (100, 200):
+        assert leases.keep_alive(held)
         outcome(leases.revoke, 7)
         ours.client.put(b"reused", b"v", lease=leases.grant(ttl, 7).ID)
         wait_current(etcd, ours)
@@ -119,11 +138,12 @@ def test_an_etcd_that_differs_is_left_alone_until_it_is_reseeded(etcd, ours, tmp
     etcd.client.put(b"stray", b"v")
     said = tool.ends_with(3)
     assert 'differ at key "stray"' in said and "don't go back" in said
+    assert "it has ended" in tool.start().ends_with(1)
     for value in (b"2", b"3"):
         ours.client.put(b"k", value)
     assert 'differ at key "k"' in tool.start("--reseeded").ends_with(3)
     ours.client.compact(4)
-    assert "no longer has" in tool.start().ends_with(3)
+    assert "no longer has" in tool.start("--reseeded").ends_with(3)
     assert revision_of(etcd.client) == 3
 
     stop_etcd(etcd)

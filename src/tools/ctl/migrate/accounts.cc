@@ -1,7 +1,6 @@
 #include "tools/ctl/migrate/accounts.h"
 
 #include <algorithm>
-#include <cstring>
 #include <fstream>
 
 #include "common/errors/reason.h"
@@ -129,10 +128,8 @@ Status MirrorUser(const std::string& name, const rights::User& wanted, const rig
 // Returns false if the user got a random password instead.
 StatusOr<bool> MirrorPassword(const std::string& name, const std::string& hash,
                               const Passwords& passwords, Side* side) {
-  RAFTKV_ASSIGN_OR_RETURN(const auto status, side->Call(&etcdserverpb::Maintenance::Stub::Status,
-                                                        etcdserverpb::StatusRequest()));
   // An older etcd would ignore the hash, and set an empty password.
-  const bool takes_hash = strverscmp(status.version().c_str(), "3.5") >= 0;
+  RAFTKV_ASSIGN_OR_RETURN(const bool takes_hash, side->IsAtLeast("3.5"));
   etcdserverpb::AuthUserChangePasswordRequest request;
   request.set_name(name);
   if (takes_hash) {
@@ -196,14 +193,16 @@ StatusOr<etcd::Accounts> AskForAccounts(Side* side) {
   for (const std::string& name : names.roles) {
     etcdserverpb::AuthRoleGetRequest get;
     get.set_role(name);
-    RAFTKV_ASSIGN_OR_RETURN(const auto role, side->Call(&AuthStub::RoleGet, get));
-    accounts.roles[name] = etcd::RoleOf(role.perm());
+    const auto role = side->Call(&AuthStub::RoleGet, get);
+    RAFTKV_RETURN_IF_ERROR(UnlessItIsGone(role.status()));  // it may be deleted since it was listed
+    if (role.ok()) accounts.roles[name] = etcd::RoleOf(role->perm());
   }
   for (const std::string& name : names.users) {
     etcdserverpb::AuthUserGetRequest get;
     get.set_name(name);
-    RAFTKV_ASSIGN_OR_RETURN(const auto user, side->Call(&AuthStub::UserGet, get));
-    *accounts.users[name].mutable_roles() = user.roles();
+    const auto user = side->Call(&AuthStub::UserGet, get);
+    RAFTKV_RETURN_IF_ERROR(UnlessItIsGone(user.status()));
+    if (user.ok()) *accounts.users[name].mutable_roles() = user->roles();
   }
   return accounts;
 }
@@ -283,13 +282,14 @@ Status CopyAccounts(const etcd::Accounts& accounts, bool has_hashes, const Passw
   for (const auto& [name, user] : accounts.users) {
     RAFTKV_RETURN_IF_ERROR(CopyUser(name, user, has_hashes, passwords, target, out));
   }
-  *out << "copied " << accounts.users.size() << " users and " << accounts.roles.size()
-       << " roles\n";
+  *out << "copied " << accounts.users.size() << " users and " << accounts.roles.size() << " roles"
+       << std::endl;
   return Status::Ok();
 }
 
 StatusOr<std::string> MirrorAccounts(const etcd::Accounts& wanted, const etcd::Accounts& present,
-                                     const Passwords& passwords, Side* side) {
+                                     const Passwords& passwords, const std::string& own_user,
+                                     Side* side) {
   const etcd::Accounts obsolete = ObsoleteAccounts(wanted, present);
   RAFTKV_RETURN_IF_ERROR(DeleteAccounts(obsolete, side));
   for (const auto& [name, role] : wanted.roles) {
@@ -302,8 +302,9 @@ StatusOr<std::string> MirrorAccounts(const etcd::Accounts& wanted, const etcd::A
     const rights::User* const before = exists ? &present.users.at(name) : nullptr;
     RAFTKV_RETURN_IF_ERROR(MirrorUser(name, user, before, side));
     if (user.password_hash() == (exists ? before->password_hash() : "")) continue;
-    if (exists && name == "root") {  // a change would end this program's login
-      warnings += "user root keeps its own password at the " + side->name() + "\n";
+    if (exists && (name == "root" || name == own_user)) {
+      warnings +=
+          "user " + QuoteText(name) + " keeps its own password at the " + side->name() + "\n";
       continue;
     }
     RAFTKV_ASSIGN_OR_RETURN(const bool is_copied,

@@ -42,8 +42,10 @@ Status CopyAccounts(const etcd::Accounts& accounts, bool has_hashes, const Passw
                     Side* target, std::ostream* out);
 
 // Changes the users and roles of `side`, which may be etcd, from `present` to `wanted`. Both must have
-// the hashes of passwords. Returns a line of warning for each password that still differs.
+// the hashes of passwords. Root keeps its password, and so does `own_user`, whose login a change would
+// end. Returns a line of warning for each password that still differs.
 StatusOr<std::string> MirrorAccounts(const etcd::Accounts& wanted, const etcd::Accounts& present,
-                                     const Passwords& passwords, Side* side);
+                                     const Passwords& passwords, const std::string& own_user,
+                                     Side* side);
 
 }  // namespace raftkv::tools::ctl

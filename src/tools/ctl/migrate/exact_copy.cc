@@ -25,6 +25,7 @@ class ExactCopy : public Follower {
         leases_(&source_) {}
 
   Status Run(StopOnSignal* signals) {
+    if (!options_.is_trial) AwaitCtrlC(signals->token());
     if (copied() > 1) out_ << "going on with the copy after revision " << copied() << std::endl;
     RAFTKV_RETURN_IF_ERROR(CopySnapshot());
     RAFTKV_RETURN_IF_ERROR(UpdateAccounts(/*is_last=*/false));
@@ -48,6 +49,7 @@ class ExactCopy : public Follower {
     comparison_.Restart();
     out_ << "fetching a snapshot of the source" << std::endl;
     RAFTKV_ASSIGN_OR_RETURN(const auto snapshot, FetchAccountsAndSnapshot());
+    if (options_.is_read_only) RAFTKV_RETURN_IF_ERROR(writer_.Protect());
     const etcd::Database::Facts& facts = snapshot->facts();
     out_ << "copying the source as of revision " << facts.revision << std::endl;
     RAFTKV_RETURN_IF_ERROR(leases_.Learn(*snapshot));
@@ -113,7 +115,7 @@ class ExactCopy : public Follower {
 
   // Only a snapshot has the users' passwords.
   Status UpdateAccounts(bool is_last) override {
-    if (are_accounts_copied_ && !options_.once) {
+    if (are_accounts_copied_ && (options_.is_trial || (is_last && !options_.once))) {
       RAFTKV_ASSIGN_OR_RETURN(const bool may_have_changed, MayAccountsHaveChanged(is_last));
       if (may_have_changed) {
         out_ << "fetching another snapshot, for the newest passwords" << std::endl;
@@ -133,7 +135,10 @@ class ExactCopy : public Follower {
   StatusOr<bool> MayAccountsHaveChanged(bool is_last) {
     const auto status =
         source_.Call(&etcdserverpb::Auth::Stub::AuthStatus, etcdserverpb::AuthStatusRequest());
-    if (status.ok()) return status->authrevision() != accounts_.revision;
+    if (status.ok()) {
+      return status->authrevision() != accounts_.revision ||
+             status->enabled() != accounts_.is_enabled;
+    }
     // etcd 3.4 has no such call, so its users are copied again at the end.
     if (!is_last) return false;
     RAFTKV_ASSIGN_OR_RETURN(const etcd::Accounts now, AskForAccounts(&source_));
@@ -157,6 +162,13 @@ class ExactCopy : public Follower {
     }
   }
 
+  // The marker comes before the switch, so that the command can go on after a kill at any point.
+  Status PrepareSwitch() override {
+    if (!options_.keeps_way_back) return Status::Ok();
+    RAFTKV_ASSIGN_OR_RETURN(const auto target, target_.Header());
+    return SetWayBackMarker(&source_, target.cluster_id());
+  }
+
   Status Finish() {
     if (!options_.is_trial) {
       const int64_t compared = copied();
@@ -166,11 +178,6 @@ class ExactCopy : public Follower {
                 "changes after revision "
              << copied() << " are not copied\n";
       }
-    }
-    // The marker comes first, so that the command can go on after a kill at any point.
-    if (options_.keeps_way_back) {
-      RAFTKV_ASSIGN_OR_RETURN(const auto target, target_.Header());
-      RAFTKV_RETURN_IF_ERROR(SetWayBackMarker(&source_, target.cluster_id()));
     }
     RAFTKV_ASSIGN_OR_RETURN(const auto leases, leases_.Complete());
     RAFTKV_RETURN_IF_ERROR(writer_.Finish(leases));
@@ -196,7 +203,7 @@ std::optional<int> RunExactCopy(const MigrationOptions& options,
   auto copy = std::make_unique<ExactCopy>(options, source.cluster_id(), *copied, output.out);
   const Status status = copy->Run(signals);
   *copied = copy->copied();
-  const bool is_untouched = *copied == 1 && !copy->has_copied_accounts() && !options.is_read_only;
+  const bool is_untouched = *copied == 1 && !copy->has_copied_accounts();
   copy.reset();  // no report may follow an error
   if (status.ok()) return kExitOk;
   if (is_untouched && status.code() == Code::kUnimplemented) return std::nullopt;

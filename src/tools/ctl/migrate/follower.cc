@@ -24,11 +24,12 @@ constexpr int kIdleWaitsMax = 300;
 constexpr milliseconds kQuietTime(500);
 
 // Runs `work` if it is due. Work that grows with the cluster takes at most a fifth of the time.
-Status RunPaced(steady_clock::time_point* next, const std::function<Status()>& work) {
+Status RunPaced(steady_clock::time_point* next, seconds period,
+                const std::function<Status()>& work) {
   const auto begin = steady_clock::now();
   if (begin < *next) return Status::Ok();
   RAFTKV_RETURN_IF_ERROR(work());
-  *next = begin + std::max<steady_clock::duration>(seconds(1), 5 * (steady_clock::now() - begin));
+  *next = begin + std::max<steady_clock::duration>(period, 5 * (steady_clock::now() - begin));
   return Status::Ok();
 }
 
@@ -68,12 +69,11 @@ LiveComparison::Reader Follower::ReaderOf(const Side& side, ClusterFacts TrialFa
       monitor_->Note([&](TrialFacts* facts) { (facts->*cluster).pages.Add(duration); });
     return page;
   };
-  return {range, [own](const etcdserverpb::TxnRequest& txn) {
-            return own->Call(&etcdserverpb::KV::Stub::Txn, txn);
-          }};
+  return {range, [own](const etcdserverpb::TxnRequest& reads) { return own->ReadAll(reads); }};
 }
 
 void Follower::WarnOfRetry(const Status& failure) {
+  has_failed_since_ctrl_c_ = ctrl_c_.stop_requested();
   const std::string warning = "warning: " + failure.message() + "; trying again";
   if (std::exchange(last_warning_, warning) != warning) next_warning_ = {};
   if (IsDue(&next_warning_, options_.report_interval)) PrintDated(warning, &out_);
@@ -91,27 +91,31 @@ void Follower::StartMonitor() {
                    shared_out_);
 }
 
+void Follower::AwaitCtrlC(const std::stop_token& stop) {
+  ctrl_c_ = stop;
+  has_failed_since_ctrl_c_ = false;
+  on_ctrl_c_.emplace(stop, [this] {
+    std::osyncstream(*shared_out_)
+        << "finishing; a second Ctrl-C interrupts, and the same command goes on later" << std::endl;
+  });
+}
+
 Status Follower::FollowUntilSwitch(StopOnSignal* signals, const std::string& invitation) {
-  if (options_.once) return Settle().status();
+  if (options_.once) return Settle();
   RAFTKV_RETURN_IF_ERROR(Verify());
   for (;;) {
-    if (options_.is_trial) signals->Arm();
-    const std::stop_token stop = signals->token();
+    if (options_.is_trial) {
+      signals->Arm();
+      AwaitCtrlC(signals->token());
+    }
     out_ << invitation << std::endl;
-    const std::stop_callback notice(stop, [this] {
-      std::osyncstream(*shared_out_)
-          << "finishing; a second Ctrl-C interrupts, and the same command goes on later"
-          << std::endl;
-    });
-    while (!stop.stop_requested()) RAFTKV_RETURN_IF_ERROR(Step(kFeedPatience));
-    RAFTKV_ASSIGN_OR_RETURN(const bool is_settled, Settle());
-    if (is_settled) break;
+    while (!ctrl_c_.stop_requested()) RAFTKV_RETURN_IF_ERROR(Step(kFeedPatience));
+    const Status settled = Settle();
+    if (settled.ok()) break;
+    if (settled.code() != Code::kCancelled) return settled;
     held_leases_.reset();
-    out_
-        << "not switching: the " << original_->name()
-        << " is still changing, so a client has not stopped. To end this program without a switch, "
-           "send it SIGTERM"
-        << std::endl;
+    out_ << "not switching: " << settled.message()
+         << ". To end this program without a switch, send it SIGTERM" << std::endl;
   }
   monitor_.reset();
   return Status::Ok();
@@ -124,9 +128,9 @@ Status Follower::Step(milliseconds patience) {
     RAFTKV_RETURN_IF_ERROR(CheckCopy());
     RAFTKV_RETURN_IF_ERROR(CopyCompaction());
   }
-  RAFTKV_RETURN_IF_ERROR(RunPaced(&next_leases_, [this] { return UpdateLeases(); }));
+  RAFTKV_RETURN_IF_ERROR(RunPaced(&next_leases_, seconds(1), [this] { return UpdateLeases(); }));
   RAFTKV_RETURN_IF_ERROR(
-      RunPaced(&next_accounts_, [this] { return UpdateAccounts(/*is_last=*/false); }));
+      RunPaced(&next_accounts_, seconds(5), [this] { return UpdateAccounts(/*is_last=*/false); }));
   return UnlessTemporary(CompareSome());
 }
 
@@ -269,32 +273,43 @@ Status Follower::Verify() {
   return Status::Ok();
 }
 
-// Returns false if a trial must go on, because the original is still changing.
-StatusOr<bool> Follower::Settle() {
+// A trial does not switch unless the original has stayed at `revision`. Nor does it act on a Ctrl-C from
+// before an outage, because the operator may have given up meanwhile.
+Status Follower::CheckMaySwitch(int64_t revision) {
+  if (!options_.is_trial) return Status::Ok();
+  RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+  if (has_failed_since_ctrl_c_)
+    return {Code::kCancelled, "a call has failed since Ctrl-C was pressed"};
+  if (newest_ == revision) return Status::Ok();
+  return {Code::kCancelled,
+          "the " + original_->name() + " is still changing, so a client has not stopped"};
+}
+
+// Returns kCancelled if the trial must go on.
+Status Follower::Settle() {
   // No client renews its lease now, and one that expired would make a revision.
   if (options_.is_trial) RAFTKV_RETURN_IF_ERROR(held_leases_.emplace(original_).KeepAll().status());
   RAFTKV_RETURN_IF_ERROR(CheckOriginal());
   const int64_t first = newest_;
-  if (options_.is_trial) {
-    std::this_thread::sleep_for(kQuietTime);
-    RAFTKV_RETURN_IF_ERROR(CheckOriginal());
-    if (newest_ != first) return false;
-  }
+  const Time quiet_until = steady_clock::now() + kQuietTime;
   RAFTKV_RETURN_IF_ERROR(UpdateAccounts(/*is_last=*/true));
   StatusOr<int64_t> keys = int64_t{0};
   do {
     RAFTKV_RETURN_IF_ERROR(UnlessTemporary(keys.status()));
+    RAFTKV_RETURN_IF_ERROR(CheckMaySwitch(first));
     RAFTKV_RETURN_IF_ERROR(Verify());
     keys = comparison_.CompareCounts(copied());
   } while (!keys.ok());
+  if (options_.is_trial) std::this_thread::sleep_until(quiet_until);
+  RAFTKV_RETURN_IF_ERROR(CheckMaySwitch(first));
   RAFTKV_RETURN_IF_ERROR(UpdateLeases());
-  RAFTKV_RETURN_IF_ERROR(CheckCopy());
   RAFTKV_RETURN_IF_ERROR(CopyCompaction());
-  RAFTKV_RETURN_IF_ERROR(CheckOriginal());
-  if (options_.is_trial && newest_ != first) return false;
+  RAFTKV_RETURN_IF_ERROR(PrepareSwitch());
+  RAFTKV_RETURN_IF_ERROR(CheckCopy());
+  RAFTKV_RETURN_IF_ERROR(CheckMaySwitch(first));
   out_ << "compared " << *keys << " keys: the clusters are equal at revision " << copied()
        << std::endl;
-  return true;
+  return Status::Ok();
 }
 
 }  // namespace raftkv::tools::ctl

@@ -35,6 +35,11 @@ class Follower {
   // Changes of leases and users can't be watched, so these are called at intervals, and at the end.
   virtual Status UpdateLeases() = 0;
   virtual Status UpdateAccounts(bool is_last) = 0;
+  // Does what may have to wait, before the last check that nothing has changed. The switch may not follow.
+  virtual Status PrepareSwitch() = 0;
+
+  // Takes `stop` as the request to switch. A trial does this by itself, once it is ready.
+  void AwaitCtrlC(const std::stop_token& stop);
 
   // Prints `invitation` once the clusters are equal, and follows until Ctrl-C. Returns when they are
   // equal again. In a trial, the original has then stopped changing, and its leases can't expire while
@@ -71,7 +76,8 @@ class Follower {
   Status CompareSome();
   Status UnlessTemporary(const Status& status);
   Status Verify();
-  StatusOr<bool> Settle();
+  Status CheckMaySwitch(int64_t revision);
+  Status Settle();
 
   const Direction direction_;
   std::ostream* const shared_out_;
@@ -92,6 +98,9 @@ class Follower {
   Time next_position_;
   Time next_warning_;
   std::string last_warning_;
+  std::stop_token ctrl_c_;
+  bool has_failed_since_ctrl_c_ = false;
+  std::optional<std::stop_callback<std::function<void()>>> on_ctrl_c_;
 };
 
 }  // namespace raftkv::tools::ctl

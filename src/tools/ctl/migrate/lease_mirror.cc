@@ -23,21 +23,21 @@ void LeaseMirror::Forget(int64_t id) {
   unequal_.erase(id);
 }
 
-// `is_needed`: the target must have the lease afterwards, even if it has ended at the source.
+// `is_needed`: the copy must have the lease afterwards, even if it has ended at the original.
 Status LeaseMirror::Mirror(int64_t id, bool is_needed) {
-  RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, source_->GrantedTtl(id));
+  RAFTKV_ASSIGN_OR_RETURN(const int64_t ttl, original_->GrantedTtl(id));
   const bool has_ended = ttl <= 0;
   if (ttls_.contains(id) && ttls_[id] != ttl && !(has_ended && is_needed)) {
-    RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> keys, target_->KeysOfLease(id));
+    RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> keys, copy_->KeysOfLease(id));
     if (keys.empty()) {
       Forget(id);
-      RAFTKV_RETURN_IF_ERROR(target_->Revoke(id));
+      RAFTKV_RETURN_IF_ERROR(copy_->Revoke(id));
     }
   }
   if (!ttls_.contains(id)) {
     if (has_ended && !is_needed) return Status::Ok();
     ttls_[id] = has_ended ? ended_ttl_s_ : ttl;
-    RAFTKV_RETURN_IF_ERROR(target_->Grant(id, ttls_[id]));
+    RAFTKV_RETURN_IF_ERROR(copy_->Grant(id, ttls_[id]));
     renewer_.Keep(id);
   }
   unequal_.erase(id);
@@ -46,7 +46,7 @@ Status LeaseMirror::Mirror(int64_t id, bool is_needed) {
 }
 
 Status LeaseMirror::Update() {
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<int64_t> listed, ListClientLeases(source_));
+  RAFTKV_ASSIGN_OR_RETURN(const std::vector<int64_t> listed, ListClientLeases(original_));
   // Only the leases that one side lacks, or whose TTLs differ, cost a call.
   std::set<int64_t> differing(listed.begin(), listed.end());
   for (const auto& [id, ttl] : ttls_) {

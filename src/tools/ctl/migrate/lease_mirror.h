@@ -1,7 +1,7 @@
-// Gives the target of a migration the leases of the source, with the same ids and TTLs.
+// Gives the copy of a cluster the leases of the original, with the same ids and TTLs.
 //
-// The clients that hold the leases still renew them at the source. So a thread renews each lease at
-// the target for as long as the source has it, or until this object is destroyed.
+// The clients that hold the leases still renew them at the original. So a thread renews each lease at
+// the copy for as long as the original has it, or until this object is destroyed.
 #pragma once
 
 #include <map>
@@ -16,38 +16,38 @@ namespace raftkv::tools::ctl {
 // All functions block and must be called from one thread.
 class LeaseMirror {
  public:
-  // Creates the mirror. Both sides must outlive it. A lease that has already ended at the source is
+  // Creates the mirror. Both sides must outlive it. A lease that has already ended at the original is
   // still needed until the deletion of its keys is copied, and gets the TTL `ended_ttl_s`.
-  LeaseMirror(Side* source, Side* target, int64_t ended_ttl_s)
-      : source_(source), target_(target), ended_ttl_s_(ended_ttl_s), renewer_(target) {}
+  LeaseMirror(Side* original, Side* copy, int64_t ended_ttl_s)
+      : original_(original), copy_(copy), ended_ttl_s_(ended_ttl_s), renewer_(copy) {}
 
-  // Renews the leases that the target has already, and mirrors them from now on.
+  // Renews the leases that the copy has already, and mirrors them from now on.
   Status Adopt();
 
-  // Grants a lease at the target, unless that was done before.
+  // Grants a lease at the copy, unless that was done before.
   Status Add(int64_t id);
   // Makes the next Add of each lease check its TTL again, because a client may reuse an id.
   void Recheck() { checked_.clear(); }
-  // Call this when the target no longer has a lease.
+  // Call this when the copy no longer has a lease.
   void Forget(int64_t id);
 
-  // Adds the source's new leases. Revokes those that have ended there, once the deletion of their
+  // Adds the original's new leases. Revokes those that have ended there, once the deletion of their
   // keys is copied. So this never makes a revision.
   Status Update();
 
-  // Returns the leases that have expired at the target, and forgets them.
+  // Returns the leases that have expired at the copy, and forgets them.
   std::vector<int64_t> TakeLost();
-  // Returns the leases whose TTL is not the source's. It can't be changed while they have keys.
+  // Returns the leases whose TTL is not the original's. It can't be changed while they have keys.
   const std::set<int64_t>& unequal() const { return unequal_; }
   size_t size() const { return ttls_.size(); }
 
  private:
   Status Mirror(int64_t id, bool is_needed);
 
-  Side* const source_;
-  Side* const target_;
+  Side* const original_;
+  Side* const copy_;
   const int64_t ended_ttl_s_;
-  std::map<int64_t, int64_t> ttls_;  // of the leases at the target
+  std::map<int64_t, int64_t> ttls_;  // of the leases at the copy
   std::set<int64_t> checked_;
   std::set<int64_t> unequal_;
   LeaseRenewer renewer_;

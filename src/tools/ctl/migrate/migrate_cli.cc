@@ -100,6 +100,7 @@ std::optional<int> MigrateCli::Run(const ClientOptions& common, const Output& ou
   if (!passwords.ok()) return UsageError(output, "--passwords: " + passwords.status().message());
   MigrationOptions options = options_;
   options.source = options.target = common;
+  options.source_user = from_.login.user.substr(0, from_.login.user.find(':'));
   options.passwords = *passwords;
   options.is_trial = options.is_trial || options.keeps_way_back;
   for (const std::string flag : {"--compare-rate", "--report-interval", "--max-lag"}) {

@@ -75,8 +75,6 @@ StatusOr<Beginning> CheckClusters(const MigrationOptions& options) {
   }
   const bool resumes = copied.ok() && *copied > 1;
   if (!resumes) RAFTKV_RETURN_IF_ERROR(CheckHasOnlyRoot(&target));
-  if (options.is_read_only && copied.ok())
-    RAFTKV_RETURN_IF_ERROR(ProtectCopy(&target, from.cluster_id()));
   return Beginning{from, copied, target_needs_login};
 }
 

@@ -10,6 +10,7 @@ namespace raftkv::tools::ctl {
 struct MigrationOptions {
   ClientOptions source;
   ClientOptions target;
+  std::string source_user;  // the name in --from-user
   Passwords passwords;
   bool once = false;  // finish after the first copy, without waiting for Ctrl-C
   // Leaves the target's revision and history alone, even if revisions then go back for clients.

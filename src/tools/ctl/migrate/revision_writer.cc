@@ -21,12 +21,12 @@ StatusOr<int64_t> AskHowFarCopied(Side* target, uint64_t source) {
   return response.header().revision();
 }
 
-Status ProtectCopy(Side* target, uint64_t source) {
+Status RevisionWriter::Protect() {
   raftkvpb::ProtectCopyRequest request;
-  request.set_source(source);
-  const Status status = target->Call(&raftkvpb::Revisions::Stub::ProtectCopy, request).status();
+  request.set_source(source_);
+  const Status status = target_->Call(&raftkvpb::Revisions::Stub::ProtectCopy, request).status();
   if (status.code() != Code::kUnimplemented) return status;
-  return status.WithMessage("the target is too old for --read-only; upgrade all its members");
+  return InvalidArgument("the target is too old for --read-only; upgrade all its members");
 }
 
 raftkvpb::CopiedChange ToCopiedChange(mvccpb::KeyValue* kv, bool is_deletion) {

@@ -13,9 +13,6 @@ namespace raftkv::tools::ctl {
 // Returns kFailedPrecondition or kUnimplemented if it can't take such a copy.
 StatusOr<int64_t> AskHowFarCopied(Side* target, uint64_t source);
 
-// Makes the target refuse the writes of other clients until the copy is finished.
-Status ProtectCopy(Side* target, uint64_t source);
-
 // Gathers many revisions in each call. Not thread-safe.
 class RevisionWriter {
  public:
@@ -27,6 +24,9 @@ class RevisionWriter {
   int64_t copied() const { return copied_; }
   // Lets revisions and changes be missing up to `revision`.
   void SetCompactRevision(int64_t revision) { compact_revision_ = revision; }
+
+  // Makes the target refuse the writes of other clients until Finish.
+  Status Protect();
 
   // Adds a change, unless the target has its revision. Revisions must not descend.
   Status Add(int64_t revision, raftkvpb::CopiedChange change);

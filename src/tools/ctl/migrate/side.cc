@@ -1,7 +1,9 @@
 #include "tools/ctl/migrate/side.h"
 
 #include <algorithm>
+#include <cstring>
 #include <thread>
+#include <utility>
 
 #include "common/errors/wire_texts.h"
 #include "tools/ctl/raise_revision.h"
@@ -40,8 +42,10 @@ Status Side::Send(const Client::Rpc& rpc) {
           context->set_deadline(deadline);
           return rpc(channel, context);
         });
-    endpoint_ =
+    const auto used =
         static_cast<size_t>(std::ranges::find(endpoints, result.endpoint) - endpoints.begin());
+    if (std::exchange(endpoint_, used) != used || result.verdict != Verdict::kDone)
+      version_.clear();
     Status status = ToStatus(result);
     const bool is_too_large =
         status.reason() == Reason::kRequestTooLarge || status.reason() == Reason::kMessageTooLarge;
@@ -169,6 +173,28 @@ etcdserverpb::RangeRequest KeyAt(const std::string& key, int64_t revision) {
 
 StatusOr<etcdserverpb::RangeResponse> Side::Range(const etcdserverpb::RangeRequest& request) {
   return Call(&etcdserverpb::KV::Stub::Range, request);
+}
+
+StatusOr<etcdserverpb::TxnResponse> Side::ReadAll(const etcdserverpb::TxnRequest& reads) {
+  // Early versions of etcd 3.5 panic if a client goes away during such a transaction (etcd's issue 14110).
+  RAFTKV_ASSIGN_OR_RETURN(const bool is_affected, IsAtLeast("3.5"));
+  RAFTKV_ASSIGN_OR_RETURN(const bool is_fixed, IsAtLeast("3.5.8"));
+  if (!is_affected || is_fixed) return Call(&etcdserverpb::KV::Stub::Txn, reads);
+  etcdserverpb::TxnResponse response;
+  for (const etcdserverpb::RequestOp& read : reads.success()) {
+    RAFTKV_ASSIGN_OR_RETURN(*response.add_responses()->mutable_response_range(),
+                            Range(read.request_range()));
+  }
+  return response;
+}
+
+StatusOr<bool> Side::IsAtLeast(const char* version) {
+  if (version_.empty()) {
+    RAFTKV_ASSIGN_OR_RETURN(const auto status, Call(&etcdserverpb::Maintenance::Stub::Status,
+                                                    etcdserverpb::StatusRequest()));
+    version_ = status.version();
+  }
+  return strverscmp(version_.c_str(), version) >= 0;
 }
 
 }  // namespace raftkv::tools::ctl

@@ -74,6 +74,12 @@ class Side {
 
   StatusOr<etcdserverpb::RangeResponse> Range(const etcdserverpb::RangeRequest& request);
 
+  // Runs a transaction that consists of ranges at a fixed revision.
+  StatusOr<etcdserverpb::TxnResponse> ReadAll(const etcdserverpb::TxnRequest& reads);
+
+  // Returns whether the member in use runs this version of etcd's API, or a later one.
+  StatusOr<bool> IsAtLeast(const char* version);
+
   const std::string& name() const { return name_; }
   Client* client() { return client_.get(); }
   const ClientOptions& options() const { return client_->options(); }
@@ -96,6 +102,7 @@ class Side {
   std::string name_;
   std::unique_ptr<Client> client_;
   size_t endpoint_ = 0;  // the last one that responded; a hung member then delays only one call
+  std::string version_;  // of that member; empty: not asked yet
   std::function<void(const Status&)> on_failure_;
 };
 

@@ -89,7 +89,7 @@ Status TxnWriter::WriteInParts(EventSpan events) {
     const EventSpan part = events.first(CountFitting(events));
     etcdserverpb::TxnRequest txn;
     for (const mvccpb::Event& event : part) RAFTKV_RETURN_IF_ERROR(AddOperation(event, &txn));
-    RAFTKV_RETURN_IF_ERROR(target_->Write(txn));
+    RAFTKV_RETURN_IF_ERROR(copy_->Write(txn));
     events = events.subspan(part.size());
   }
   return Status::Ok();
@@ -111,7 +111,7 @@ StatusOr<bool> TxnWriter::WriteExactly(EventSpan events) {
   return Status(Code::kFailedPrecondition,
                 fmt::format("the clusters differ: the {} is at revision {} instead of {}, because "
                             "another client wrote to it or a lease expired there",
-                            target_->name(), response->header().revision(), revision));
+                            copy_->name(), response->header().revision(), revision));
 }
 
 Status TxnWriter::AddOperation(const mvccpb::Event& event, etcdserverpb::TxnRequest* txn) {
@@ -134,8 +134,8 @@ StatusOr<etcdserverpb::TxnResponse> TxnWriter::SendAsOne(EventSpan events) {
     RAFTKV_ASSIGN_OR_RETURN(const int64_t lease, FindEndedLease(events));
     if (lease != 0) {
       leases_->Forget(lease);
-      RAFTKV_RETURN_IF_ERROR(target_->Revoke(lease));
-      return target_->Call(&etcdserverpb::KV::Stub::Txn, etcdserverpb::TxnRequest());
+      RAFTKV_RETURN_IF_ERROR(copy_->Revoke(lease));
+      return copy_->Call(&etcdserverpb::KV::Stub::Txn, etcdserverpb::TxnRequest());
     }
   }
   etcdserverpb::TxnRequest txn;
@@ -147,7 +147,7 @@ StatusOr<etcdserverpb::TxnResponse> TxnWriter::SendAsOne(EventSpan events) {
   }
   NestOperations(&txn);
   GuardAgainstRepetition(events.front(), &txn);
-  return target_->Call(&etcdserverpb::KV::Stub::Txn, txn);
+  return copy_->Call(&etcdserverpb::KV::Stub::Txn, txn);
 }
 
 // Deletes the keys of `run` with few ranges, none of which holds another key.
@@ -155,21 +155,27 @@ Status TxnWriter::AddDeletions(EventSpan run, EventSpan revision, etcdserverpb::
   const std::string& first = KeyOfEvent(run.front());
   const std::string& last = KeyOfEvent(run.back());
   bool covers_put = false;
-  bool follows_put = false;
+  bool would_delete_put = false;
+  size_t existing = run.size();  // before the transaction
   for (const mvccpb::Event& event : revision) {
     if (IsDeletion(event) || KeyOfEvent(event) < first) continue;
     covers_put = covers_put || KeyOfEvent(event) <= last;
-    follows_put = follows_put || &event < run.data();
+    if (&event > run.data()) continue;
+    if (!std::ranges::binary_search(run, KeyOfEvent(event), {}, KeyOfEvent)) {
+      would_delete_put = true;
+    } else if (event.kv().version() == 1) {
+      --existing;
+    }
   }
-  // etcd allows a put within a deleted range only if the range is open-ended. But such a range would
-  // also delete what the transaction has put before.
-  if (covers_put ? !follows_put : run.size() > 1) {
+  // etcd allows a put within a deleted range only if the range is open-ended. Such a range must not
+  // reach an earlier put of this transaction that is meant to stay.
+  if (covers_put ? !would_delete_put : run.size() > 1) {
     etcdserverpb::RangeRequest range;
     range.set_key(first);
     range.set_range_end(covers_put ? kAllKeys : last + '\0');
     range.set_count_only(true);
-    RAFTKV_ASSIGN_OR_RETURN(const auto found, target_->Range(range));
-    if (std::cmp_equal(found.count(), run.size())) {
+    RAFTKV_ASSIGN_OR_RETURN(const auto found, copy_->Range(range));
+    if (std::cmp_equal(found.count(), existing)) {
       auto* const deletion = txn->add_success()->mutable_request_delete_range();
       deletion->set_key(first);
       deletion->set_range_end(range.range_end());
@@ -181,13 +187,13 @@ Status TxnWriter::AddDeletions(EventSpan run, EventSpan revision, etcdserverpb::
   return AddDeletions(run.subspan(run.size() / 2), revision, txn);
 }
 
-// Returns the lease whose revocation at the target would make exactly these events, or 0.
+// Returns the lease whose revocation at the copy would make exactly these events, or 0.
 StatusOr<int64_t> TxnWriter::FindEndedLease(EventSpan events) {
   if (CountAscendingDeletions(events) < events.size()) return int64_t{0};
-  RAFTKV_ASSIGN_OR_RETURN(const auto first, target_->Range(KeyAt(KeyOfEvent(events.front()), 0)));
+  RAFTKV_ASSIGN_OR_RETURN(const auto first, copy_->Range(KeyAt(KeyOfEvent(events.front()), 0)));
   const int64_t lease = first.kvs().empty() ? 0 : first.kvs(0).lease();
   if (lease == 0) return lease;
-  RAFTKV_ASSIGN_OR_RETURN(std::vector<std::string> keys, target_->KeysOfLease(lease));
+  RAFTKV_ASSIGN_OR_RETURN(std::vector<std::string> keys, copy_->KeysOfLease(lease));
   std::ranges::sort(keys);
   return std::ranges::equal(keys, events, {}, {}, KeyOfEvent) ? lease : 0;
 }

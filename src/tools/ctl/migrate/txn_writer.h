@@ -17,14 +17,13 @@ EventSpan TakeRevision(EventSpan* events);
 class TxnWriter {
  public:
   // Both must outlive this object.
-  TxnWriter(Side* target, LeaseMirror* leases) : target_(target), leases_(leases) {}
+  TxnWriter(Side* copy, LeaseMirror* leases) : copy_(copy), leases_(leases) {}
 
   // Writes one transaction, or several if it would exceed etcd's default limits or change a key twice.
   Status WriteInParts(EventSpan events);
 
-  // Makes exactly one revision, with the events' own number. The target must be at the one before.
-  // Returns false if the target made that revision without this call's last attempt: an earlier
-  // attempt may have been applied, or another client has written.
+  // Makes exactly one revision, with the events' own number. The copy must be at the one before.
+  // Returns false if that revision existed already.
   StatusOr<bool> WriteExactly(EventSpan events);
 
  private:
@@ -33,7 +32,7 @@ class TxnWriter {
   Status AddDeletions(EventSpan run, EventSpan revision, etcdserverpb::TxnRequest* txn);
   StatusOr<int64_t> FindEndedLease(EventSpan events);
 
-  Side* const target_;
+  Side* const copy_;
   LeaseMirror* const leases_;
 };
 

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "common/errors/reason.h"
 #include "tools/ctl/migrate/follower.h"
 #include "tools/ctl/migrate/own_leases.h"
@@ -15,6 +17,11 @@ namespace {
 // A lease that waits for the deletion of its keys must not expire while this program is down.
 constexpr int64_t kTtlOfEndedLeaseS = int64_t{24} * 3600;
 
+// A server's refusal can have the same code as a difference, but has a reason too.
+bool NeedsReseeding(const Status& status) {
+  return status.code() == Code::kFailedPrecondition && status.reason() == Reason::kNone;
+}
+
 class WayBack : public Follower {
  public:
   WayBack(const MigrationOptions& options, std::ostream* out)
@@ -24,11 +31,19 @@ class WayBack : public Follower {
         writer_(&source_, &leases_) {}
 
   Status Run(int64_t equal_at, StopOnSignal* signals) {
-    RAFTKV_RETURN_IF_ERROR(Begin(equal_at));
-    RAFTKV_RETURN_IF_ERROR(FollowUntilSwitch(
-        signals,
-        "keeping the source current; to go back, stop the target's clients and then press Ctrl-C"));
-    return End();
+    Status status = Begin(equal_at);
+    if (status.ok()) {
+      status = FollowUntilSwitch(signals,
+                                 "keeping the source current; to go back, stop the target's "
+                                 "clients and then press Ctrl-C");
+    }
+    if (status.ok()) return End();
+    if (NeedsReseeding(status)) {
+      // The source may have clients again. A service that restarts this must not renew their leases.
+      Side quick = source_.WithTimeout(std::chrono::seconds(5));
+      (void)RemoveWayBackMarker(&quick, cluster_);
+    }
+    return status;
   }
 
   int64_t copied() const override { return copied_; }
@@ -50,7 +65,8 @@ class WayBack : public Follower {
     if (copied_ == equal_at) {
       comparison_.AssumeEqual();
     } else {
-      out_ << "comparing the clusters at the source's revision " << copied_ << std::endl;
+      out_ << "the switch was made earlier, so clients belong at the target\n"
+           << "comparing the clusters at the source's revision " << copied_ << std::endl;
       const Status status = CompareAll();
       RAFTKV_RETURN_IF_ERROR(status.reason() == Reason::kCompacted ? ErrHistoryIsGone() : status);
     }
@@ -58,12 +74,18 @@ class WayBack : public Follower {
     return SetWayBackMarker(&source_, cluster_);
   }
 
+  // Clients get a whole TTL to come back.
+  Status PrepareSwitch() override { return leases_.Adopt(); }
+
   Status End() {
-    // Clients get a whole TTL to come back.
-    RAFTKV_RETURN_IF_ERROR(leases_.Adopt());
-    RAFTKV_RETURN_IF_ERROR(CheckCopy());
     RAFTKV_RETURN_IF_ERROR(RemoveWayBackMarker(&source_, cluster_));
     RAFTKV_RETURN_IF_ERROR(lock_.Release());
+    // Those calls may have waited out an outage.
+    RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+    if (newest() != copied_) {
+      RAFTKV_RETURN_IF_ERROR(SetWayBackMarker(&source_, cluster_));
+      return {Code::kUnavailable, "a client has written to the target during the switch"};
+    }
     for (const int64_t id : leases_.unequal()) {
       out_ << "warning: lease " << IdText(static_cast<uint64_t>(id))
            << " has another TTL at the source\n";
@@ -118,10 +140,25 @@ class WayBack : public Follower {
     RAFTKV_RETURN_IF_ERROR(CheckCopy());
     leases_.Recheck();
     for (EventSpan rest = events; !rest.empty(); ++copied_) {
-      RAFTKV_ASSIGN_OR_RETURN(const bool is_surely_ours, writer_.WriteExactly(TakeRevision(&rest)));
-      if (!is_surely_ours) comparison_.Restart();
+      const EventSpan revision = TakeRevision(&rest);
+      RAFTKV_ASSIGN_OR_RETURN(const bool is_new, writer_.WriteExactly(revision));
+      if (!is_new) RAFTKV_RETURN_IF_ERROR(CheckNextRevisionIs(revision));
     }
     return Status::Ok();
+  }
+
+  // Tells our own write, whose response was lost, from another client's.
+  Status CheckNextRevisionIs(EventSpan expected) {
+    ChangeFeed feed(source_, copied_, options_.scratch_dir);
+    RAFTKV_ASSIGN_OR_RETURN(const auto events, feed.Take(options_.source.command_timeout));
+    if (events.empty()) return {Code::kUnavailable, "the source does not show its last revision"};
+    const auto bytes = [](const mvccpb::Event& event) { return event.SerializeAsString(); };
+    if (std::ranges::equal(events, expected, {}, bytes, bytes)) return Status::Ok();
+    return {
+        Code::kFailedPrecondition,
+        fmt::format("the clusters differ at key {} in revision {}, because another client wrote to "
+                    "the source or a lease expired there",
+                    QuoteText(events.front().kv().key()), copied_ + 1)};
   }
 
   Status UpdateLeases() override {
@@ -139,8 +176,8 @@ class WayBack : public Follower {
     if (auth.enabled()) RAFTKV_RETURN_IF_ERROR(CheckNeedsLoginToo(&source_));
     RAFTKV_ASSIGN_OR_RETURN(const etcd::Accounts wanted, ReadWithPasswords(&target_));
     RAFTKV_ASSIGN_OR_RETURN(const etcd::Accounts present, ReadWithPasswords(&source_));
-    RAFTKV_ASSIGN_OR_RETURN(account_warnings_,
-                            MirrorAccounts(wanted, present, options_.passwords, &source_));
+    RAFTKV_ASSIGN_OR_RETURN(account_warnings_, MirrorAccounts(wanted, present, options_.passwords,
+                                                              options_.source_user, &source_));
     out_ << account_warnings_ << std::flush;
     return Status::Ok();
   }
@@ -172,12 +209,11 @@ int RunWayBack(const MigrationOptions& options, int64_t equal_at, const Output& 
   if (status.code() == Code::kNotFound || status.code() == Code::kAlreadyExists) {
     return Fail(output, "migrate", status.message());
   }
-  const char* const advice =
-      status.code() == Code::kFailedPrecondition
-          ? "Save any writes that only the source has. Then restore it from a new snapshot of the "
-            "target, and "
-            "run this command with --reseeded."
-          : "The same command goes on, if you run it before a lease expires at the source.";
+  const std::string advice =
+      std::string(NeedsReseeding(status) ? "Save any writes that only the source has. Then "
+                                         : "The same command goes on, if you run it before a lease "
+                                           "expires at the source. If it fails again, ") +
+      "restore the source from a new snapshot of the target, and add --reseeded.";
   return Fail(output, "migrate",
               status.message() + "\nThe source is not current: don't go back to it. " + advice,
               kExitUnknown);
