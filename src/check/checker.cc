@@ -47,17 +47,26 @@ bool MayWrite(const Operation& op, const std::string& key, const Value& value) {
   return false;
 }
 
+// Returns the values that an operation found, by reading or by a comparison that held.
+std::vector<Compare> SeenBy(const Operation& op) {
+  if (op.outcome != Outcome::kOk || op.taken() == nullptr) return {};
+  std::vector<Compare> seen;
+  if (op.succeeded == true) seen = op.compares;
+  for (const Step& step : *op.taken()) {
+    if (step.kind == StepKind::kGet && step.known) seen.push_back({step.key, step.value});
+  }
+  return seen;
+}
+
 // Where a value was seen that none of the violation's operations can have written, adds the one
 // that did, wherever in the group it is, and says so.
 void ExplainUnwritten(const History& history, const std::vector<size_t>& group,
                       Violation* violation) {
   const std::vector<size_t> ops = violation->ops;
   for (const size_t i : ops) {
-    const std::vector<Step>* taken = history[i].taken();
-    if (history[i].outcome != Outcome::kOk || taken == nullptr) continue;
-    for (const Step& step : *taken) {
-      if (step.kind != StepKind::kGet || !step.known || !step.value) continue;
-      const auto writes_it = [&](size_t w) { return MayWrite(history[w], step.key, step.value); };
+    for (const Compare& seen : SeenBy(history[i])) {
+      if (!seen.value) continue;
+      const auto writes_it = [&](size_t w) { return MayWrite(history[w], seen.key, seen.value); };
       if (std::any_of(ops.begin(), ops.end(), writes_it)) continue;
       const auto writer = std::find_if(group.begin(), group.end(), writes_it);
       if (writer == group.end()) {

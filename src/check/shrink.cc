@@ -212,6 +212,7 @@ std::vector<size_t> Shrink(const History& history, const std::vector<size_t>& op
                            Clock::time_point deadline) {
   History part;
   for (const size_t i : ops) {
+    if (history[i].outcome == Outcome::kFail) continue;  // it had no effect, and explains nothing
     part.push_back(history[i]);
     part.back().line = i;  // where it came from
   }

@@ -276,6 +276,28 @@ TEST(Checker, AnUnseenUnknownWriteMayBeWhyACompareFailed) {
   EXPECT_EQ(VerdictOf({history[0], history[2]}), Verdict::kIllegal);
 }
 
+TEST(Checker, ACounterexampleLeavesOutRefusedOperations) {
+  History history = At({{{0, 10}, Put("a", "x", "1")}, {{500, 510}, Get("b", "x", std::nullopt)}});
+  for (int64_t ns = 20; ns < 180; ++ns) {
+    history.push_back(At({{{ns, kNever}, Delete("c", "x", true)}})[0]);
+    history.back().outcome = Outcome::kFail;
+  }
+  const CheckReport report = Check(history, {.revisions = false});
+  ASSERT_EQ(report.violations.size(), 1u);
+  EXPECT_EQ(report.violations[0].ops, (std::vector<size_t>{0, 1}));
+}
+
+TEST(Checker, ACounterexampleKeepsARefusedWriteWhoseValueWasSeen) {
+  for (const Operation& sees : {Get("b", "x", "1"), Cas("b", "x", "1", "2", true)}) {
+    History history = At({{{0, kNever}, Put("a", "x", "1")}, {{20, 30}, sees}});
+    history[0].outcome = Outcome::kFail;
+    const CheckReport report = Check(history, {.revisions = false});
+    ASSERT_EQ(report.violations.size(), 1u);
+    EXPECT_EQ(report.violations[0].ops, (std::vector<size_t>{0, 1}));
+    EXPECT_EQ(report.violations[0].why, "a value was read whose write had failed");
+  }
+}
+
 TEST(Checker, EndAndBeginAtOneTimeMayOverlap) {
   EXPECT_EQ(VerdictOf(At({{{0, 10}, Put("a", "x", "1")}, {{10, 20}, Get("b", "x", std::nullopt)}})),
             Verdict::kOk);
