@@ -204,7 +204,8 @@ Network::Clock::time_point Network::Round(Clock::time_point now) {
     for (auto it = target.connections.begin(); it != target.connections.end();) {
       Connection& connection = *it;
       const Link& link = links_[{connection.from, to}];
-      const bool is_open = link.state == LinkState::kOpen;
+      connection.dead |= connection.state() == LinkState::kReset;
+      const bool is_open = link.state == LinkState::kOpen && connection.state() == LinkState::kOpen;
       for (Pipe* pipe : {&connection.to_far, &connection.to_near}) {
         if (pipe->blocked || pipe->chunks.empty()) continue;
         connection.ready |= pipe->chunks.front().first <= now;
@@ -253,6 +254,7 @@ void Network::Accept(int to, Target* target) {
     Connection& connection = target->connections.emplace_back();
     connection.from = *from;
     connection.near = near;
+    if (tap_maker_) connection.tap = tap_maker_(*from);
     Watch(near, &connection.ready);
   }
 }
@@ -286,23 +288,31 @@ void Network::Carry(int port, const Link& link, Connection* connection,
     connection->dead = error != 0;
     if (connection->dead) return;
   }
-  const Flow there = Transfer(connection->near, connection->far, &connection->to_far, now, link);
-  const Flow back = Transfer(connection->far, connection->near, &connection->to_near, now, link);
+  const Flow there = Transfer(connection, Direction::kRequest, now, link);
+  const Flow back = Transfer(connection, Direction::kResponse, now, link);
   // One side that is gone ends the connection: half-closed ones are of no use to gRPC.
   connection->dead = there == Flow::kEnded || back == Flow::kEnded;
   connection->ready = there == Flow::kMore || back == Flow::kMore;
 }
 
-Network::Flow Network::Transfer(int in, int out, Pipe* pipe, Clock::time_point now,
+Network::Flow Network::Transfer(Connection* connection, Direction direction, Clock::time_point now,
                                 const Link& link) {
-  const Flow received = Receive(in, pipe, now + link.delay, link.bytes_per_s);
-  if (!Deliver(out, pipe, now) || received == Flow::kEnded) return Flow::kEnded;
+  const bool is_request = direction == Direction::kRequest;
+  const int in = is_request ? connection->near : connection->far;
+  const int out = is_request ? connection->far : connection->near;
+  Pipe* const pipe = is_request ? &connection->to_far : &connection->to_near;
+  Tap* const tap = connection->tap.get();
+  const Flow received = Receive(in, pipe, now + link.delay, link.bytes_per_s, tap, direction);
+  if (connection->state() != LinkState::kOpen) return Flow::kMore;
+  if (!Deliver(out, pipe, now)) return Flow::kEnded;
+  // An HTTP server may close as soon as it has written a response, which must still arrive whole.
+  if (received == Flow::kEnded) return tap && pipe->bytes > 0 ? Flow::kIdle : Flow::kEnded;
   // A full pipe goes on when something of it is due, or the receiver has room.
   return pipe->bytes < kPipeBytesMax ? received : Flow::kIdle;
 }
 
-Network::Flow Network::Receive(int in, Pipe* pipe, Clock::time_point release,
-                               uint64_t bytes_per_s) {
+Network::Flow Network::Receive(int in, Pipe* pipe, Clock::time_point release, uint64_t bytes_per_s,
+                               Tap* tap, Direction direction) {
   constexpr size_t kPacketBytes = 1400;
   std::array<char, 65536> buffer;
   for (size_t moved = 0; moved < kTurnBytesMax && pipe->bytes < kPipeBytesMax;) {
@@ -314,8 +324,9 @@ Network::Flow Network::Receive(int in, Pipe* pipe, Clock::time_point release,
       if (!pipe->chunks.empty()) release = std::max(release, pipe->chunks.back().first);
       release += std::chrono::microseconds(static_cast<uint64_t>(size) * 1'000'000 / bytes_per_s);
     }
-    pipe->chunks.emplace_back(release, std::string(buffer.data(), static_cast<size_t>(size)));
-    pipe->bytes += static_cast<size_t>(size);
+    const std::string_view bytes(buffer.data(), static_cast<size_t>(size));
+    pipe->chunks.emplace_back(release, tap ? tap->Pass(direction, bytes) : std::string(bytes));
+    pipe->bytes += pipe->chunks.back().second.size();
     moved += static_cast<size_t>(size);
   }
   return Flow::kMore;

@@ -13,6 +13,7 @@
 #include <functional>
 #include <list>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -20,15 +21,10 @@
 #include <utility>
 
 #include "common/status.h"
+#include "torture/faults/tap.h"
 #include "torture/reports/punctuality.h"
 
 namespace raftkv::torture {
-
-enum class LinkState {
-  kOpen,
-  kStalled,  // connections stay and nothing arrives, as with a pulled cable
-  kReset,    // connections break, and new ones are closed at once
-};
 
 // All methods are thread-safe. One thread carries all bytes, and does nothing that could hold them
 // up.
@@ -47,6 +43,17 @@ class Network {
   // on the network's thread, and returns the node. Call this before Add.
   using CallerFinder = std::function<std::optional<int>(int fd)>;
   void FindCallersBy(CallerFinder finder) { finder_ = std::move(finder); }
+
+  // Gives each connection a tap, which `maker` returns for its caller. Call this before Add.
+  using TapMaker = std::function<std::unique_ptr<Tap>(int from)>;
+  void TapBy(TapMaker maker) { tap_maker_ = std::move(maker); }
+  // Calls `function` while no tap or finder runs. The taps' states are read again afterwards.
+  template <typename Function>
+  auto WithTaps(const Function& function) {
+    std::lock_guard lock(mutex_);
+    Wake();
+    return function();
+  }
 
   // Adds node `to`, which listens at `port` of this machine. Returns the port at which the others
   // call it.
@@ -81,6 +88,9 @@ class Network {
     bool ready = true;  // there may be something to do at once
     Pipe to_far;
     Pipe to_near;
+    std::unique_ptr<Tap> tap;  // may be null
+
+    LinkState state() const { return tap ? tap->state() : LinkState::kOpen; }
   };
   struct Link {
     LinkState state = LinkState::kOpen;
@@ -106,11 +116,14 @@ class Network {
   void Accept(int to, Target* target);
   bool Connect(int port, Connection* connection) const;
   void Carry(int port, const Link& link, Connection* connection, Clock::time_point now) const;
-  static Flow Transfer(int in, int out, Pipe* pipe, Clock::time_point now, const Link& link);
-  static Flow Receive(int in, Pipe* pipe, Clock::time_point release, uint64_t bytes_per_s);
+  static Flow Transfer(Connection* connection, Direction direction, Clock::time_point now,
+                       const Link& link);
+  static Flow Receive(int in, Pipe* pipe, Clock::time_point release, uint64_t bytes_per_s, Tap* tap,
+                      Direction direction);
   static bool Deliver(int out, Pipe* pipe, Clock::time_point now);
 
   CallerFinder finder_;
+  TapMaker tap_maker_;
   mutable std::mutex mutex_;
   std::map<int, Target> targets_;
   std::map<std::pair<int, int>, Link> links_;
