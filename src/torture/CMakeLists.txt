@@ -1,3 +1,5 @@
+pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
+
 # Everything but main and the shim, so that tests can reach it. It knows a node only from outside: by
 # its client API, its process and its files.
 raftkv_library(raftkv_torture_lib
@@ -10,7 +12,9 @@ raftkv_library(raftkv_torture_lib
           judges/data_ledger.cc judges/lost_writes.cc
           reports/machine.cc reports/report.cc reports/report_html.cc reports/store_meter.cc reports/wording.cc
           backup/backup_proof.cc backup/backup_tools.cc judges/restore_judge.cc
-  DEPENDS raftkv_check raftkv_ctl raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11)
+          program/api_call.cc program/client_proxy.cc program/keeper.cc program/program_faults.cc program/program_run.cc
+          program/supervisor.cc program/traffic.cc program/wire.cc reports/program_report.cc reports/transcript.cc
+  DEPENDS raftkv_check raftkv_ctl raftkv_grpc nlohmann_json::nlohmann_json CLI11::CLI11 PkgConfig::NGHTTP2)
 target_compile_options(raftkv_torture_lib PRIVATE ${RAFTKV_TOOL_CODE})
 target_compile_definitions(raftkv_torture_lib PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 

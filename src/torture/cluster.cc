@@ -92,6 +92,7 @@ Status Cluster::MakeNode(int i, const std::string& directory) {
   for (int* port : {&node->client_port, &node->peer_port, &node->http_port}) {
     RAFTKV_ASSIGN_OR_RETURN(*port, FreePort());
   }
+  node->advertised_port = node->client_port;
   node->endpoint = "127.0.0.1:" + std::to_string(node->client_port);
   std::error_code error;
   fs::create_directories(node->directory, error);
@@ -164,6 +165,7 @@ StatusOr<std::vector<std::string>> Cluster::ForeignCommand(int i) const {
       {"name", node.name},
       {"data", libraries_.disk.empty() ? data : MountPoint(i)},
       {"client_url", Url(node.client_port)},
+      {"advertise_client_url", Url(node.advertised_port)},
       {"client_port", std::to_string(node.client_port)},
       {"listen_peer_url", Url(node.peer_port)},
       {"listen_peer_port", std::to_string(node.peer_port)},
@@ -182,7 +184,7 @@ std::vector<std::string> Cluster::RaftkvCommand(int i) const {
       "--name=" + node.name,
       "--data-dir=" + node.directory + "/data",
       "--listen-client-urls=" + SecureUrl(node.client_port),
-      "--advertise-client-urls=" + SecureUrl(node.client_port),
+      "--advertise-client-urls=" + SecureUrl(node.advertised_port),
       "--listen-peer-urls=" + SecureUrl(node.peer_port),
       "--initial-advertise-peer-urls=" + SecureUrl(node.called_port),
       "--listen-http-urls=" + Url(node.http_port),

@@ -25,8 +25,9 @@ struct Node {
   std::string directory;  // the node's own directory; its data is in "data" there
   std::string endpoint;   // host:port for clients
   int client_port = 0;
-  int peer_port = 0;    // where it listens
-  int called_port = 0;  // where the others call it: peer_port, or a port of the proxy
+  int advertised_port = 0;  // client_port, or a port of the proxy for the user's program
+  int peer_port = 0;        // where it listens
+  int called_port = 0;      // where the others call it: peer_port, or a port of the proxy
   int http_port = 0;
   bool paused = false;
   MountedDisk disk;  // for power cuts of other systems

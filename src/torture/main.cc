@@ -1,4 +1,5 @@
 // raftkv-torture: does it hold what it promises, on this machine?
+#include <string_view>
 #include <utility>
 
 #include "common/formats/terminal.h"
@@ -6,9 +7,13 @@
 #include "tools/client/grpc_log.h"
 #include "torture/foreign/compare.h"
 #include "torture/options.h"
+#include "torture/program/keeper.h"
 #include "torture/run.h"
 
 int main(int argc, char** argv) {
+  if (argc > 2 && std::string_view(argv[1]) == raftkv::torture::kKeeperArgument) {
+    raftkv::torture::RunKeeper(argv + 2);
+  }
   raftkv::OpenStandardStreams();
   raftkv::ProtectTerminal();
   // gRPC logs the connections that our faults break. The report has the errors that clients got.

@@ -28,16 +28,27 @@ constexpr uint64_t kPreloadedKeysMax = 10'000'000;  // this program keeps 48 byt
 constexpr uint64_t kValueBytesMin = 16;             // a value begins with its version
 constexpr uint64_t kValueBytesMax = 1 << 20;
 
-const std::map<Fault, std::string> kFaultNames = {
-    {Fault::kKill, "kill"},   {Fault::kPause, "pause"}, {Fault::kCut, "cut"},
-    {Fault::kDelay, "delay"}, {Fault::kPower, "power"}, {Fault::kClock, "clock"},
-    {Fault::kDisk, "disk"},   {Fault::kWipe, "wipe"},   {Fault::kSlow, "slow"},
-    {Fault::kHang, "hang"},   {Fault::kThin, "thin"}};
+const std::map<Fault, std::string> kFaultNames = {{Fault::kKill, "kill"},
+                                                  {Fault::kPause, "pause"},
+                                                  {Fault::kCut, "cut"},
+                                                  {Fault::kDelay, "delay"},
+                                                  {Fault::kPower, "power"},
+                                                  {Fault::kClock, "clock"},
+                                                  {Fault::kDisk, "disk"},
+                                                  {Fault::kWipe, "wipe"},
+                                                  {Fault::kSlow, "slow"},
+                                                  {Fault::kHang, "hang"},
+                                                  {Fault::kThin, "thin"},
+                                                  {Fault::kLostResponse, "lost-response"},
+                                                  {Fault::kPauseProgram, "pause-program"},
+                                                  {Fault::kStaleWatch, "stale-watch"},
+                                                  {Fault::kKillProgram, "kill-program"}};
 
 // A run is not proven unless each of its faults has occurred, and a short one has no time for all.
-bool IsPartOfAll(Fault fault, double seconds) {
+bool IsPartOfAll(Fault fault, const Options& options) {
   constexpr double kLongRunSeconds = 120;
-  return fault <= Fault::kWipe || seconds >= kLongRunSeconds;
+  if (StrikesProgram(fault)) return !options.command.empty();
+  return fault <= Fault::kWipe || options.seconds >= kLongRunSeconds;
 }
 
 // An error for people; empty when all is well.
@@ -49,7 +60,12 @@ std::string ReadFaults(const std::string& list, Options* options) {
     start = end + 1;
     bool known = word == "all";
     for (const auto& [fault, name] : kFaultNames) {
-      if (word == "all" ? !IsPartOfAll(fault, options->seconds) : word != name) continue;
+      const bool is_meant = word == name || (word == "all" && IsPartOfAll(fault, *options)) ||
+                            (word == "program" && StrikesProgram(fault));
+      if (!is_meant) continue;
+      if (StrikesProgram(fault) && options->command.empty()) {
+        return "--faults " + word + ": name the program to test after --";
+      }
       options->faults.insert(fault);
       if (word == name) options->named.insert(fault);
       known = true;
@@ -69,6 +85,49 @@ std::string ReadValueSizes(const std::string& text, ValueSizes* sizes) {
     return "--value-bytes: a size from 16 to 1MiB, or a range such as 100B-64KiB";
   }
   *sizes = {*least, *most};
+  return "";
+}
+
+void AddProgramFlags(CLI::App* app, Options* options) {
+  app->add_option("--check", options->check,
+                  "A shell command that judges the result after COMMAND has ended. Exit code 0 "
+                  "means that it is right");
+  app->add_option("--copies", options->copies, "How many copies of COMMAND run at once")
+      ->capture_default_str();
+  app->add_flag("--repeat", options->repeat,
+                "Start COMMAND again whenever it exits with 0, instead of ending the run");
+  app->add_option("--rounds", options->rounds,
+                  "End a run with COMMAND before --seconds, once each fault has taken effect this "
+                  "often");
+}
+
+// Leaves most of the machine to the user's program, unless flags ask for more.
+void LightenLoad(const CLI::App& app, Options* options) {
+  if (app.count("--clients") == 0) options->clients = 4;
+  if (app.count("--rate") == 0) options->rate = 40;
+  if (app.count("--watchers") == 0) options->watchers = 1;
+  if (app.count("--lease-holders") == 0) options->lease_holders = 1;
+  if (app.count("--restores") == 0) options->no_backup = true;
+}
+
+// An error for people; empty when all is well.
+std::string CheckProgramFlags(const CLI::App& app, const Options& options) {
+  if (options.command.empty()) {
+    for (const std::string flag : {"--check", "--copies", "--repeat", "--rounds"}) {
+      if (app.count(flag) > 0) return flag + ": name the program to test after --";
+    }
+    return "";
+  }
+  if (options.secure) return "--secure: not with a COMMAND, whose calls must be read to aim faults";
+  if (!options.endpoints.empty()) {
+    return "--endpoints: not with a COMMAND, whose faults need a cluster of their own";
+  }
+  if (options.compare) return "--compare: not with a COMMAND; run it once for each --system";
+  if (options.copies < 1 || options.copies > 64) return "--copies: from 1 to 64";
+  if (app.count("--rounds") > 0 && (options.rounds < 1 || options.faults.empty())) {
+    return "--rounds: at least 1, and not with --faults none";
+  }
+  if (app.count("--check") > 0 && options.check.empty()) return "--check: the command is empty";
   return "";
 }
 
@@ -155,6 +214,13 @@ std::string ReplayCommand(const Options& options) {
   if (options.lying_disk) command += " --lying-disk";
   if (options.no_backup) command += " --no-backup";
   if (options.restores > 0) command += " --restores " + std::to_string(options.restores);
+  if (options.command.empty()) return command;
+  if (options.copies > 1) command += " --copies " + std::to_string(options.copies);
+  if (options.repeat) command += " --repeat";
+  if (options.rounds > 0) command += " --rounds " + std::to_string(options.rounds);
+  if (!options.check.empty()) command += " --check " + ShellWord(options.check);
+  command += " --";
+  for (const std::string& word : options.command) command += " " + ShellWord(word);
   return command;
 }
 
@@ -164,7 +230,9 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   CLI::App app(
       "raftkv-torture: runs a cluster of this machine under a random load, breaks it in every way "
       "it can, and has the checker say whether what the clients saw is linearizable. See "
-      "docs/reference/raftkv-torture.md",
+      "docs/reference/raftkv-torture.md. With '-- COMMAND' after the flags, it also runs your "
+      "program or test suite against that cluster, with RAFTKV_ENDPOINTS in its environment and a "
+      "lighter load beside it. See docs/use/crash-testing.md",
       "raftkv-torture");
   app.footer(
       "Exit codes: 0 proven; 1 something is wrong; 2 could not run; 3 not proven, and the report "
@@ -202,9 +270,12 @@ ParsedOptions ParseOptions(int argc, char** argv) {
       ->capture_default_str();
   app.add_flag("--ignore-progress", o.ignore_progress,
                "Don't judge the progress notifications of watches, which etcd 3.4.23 gets wrong");
-  app.add_option("--faults", faults,
-                 "all that this machine can do, none, or a list of kill, pause, cut, delay, power, "
-                 "clock, disk, wipe, slow, hang, thin. Below 120 seconds, all lacks the last three")
+  app.add_option(
+         "--faults", faults,
+         "all that this machine can do, none, or a list of kill, pause, cut, delay, power, "
+         "clock, disk, wipe, slow, hang, thin. Below 120 seconds, all lacks the last three. "
+         "With COMMAND also lost-response, pause-program, stale-watch, kill-program, or program "
+         "for these four")
       ->capture_default_str();
   app.add_option("--dir", o.directory,
                  "Where to keep data and logs; default: a temporary directory, which a pass leaves "
@@ -218,7 +289,7 @@ ParsedOptions ParseOptions(int argc, char** argv) {
                  "A flag for every node, as --name=value");
   app.add_option("--endpoints", endpoints,
                  "A cluster that runs already, host:port,...: only the load, no faults");
-  app.add_option("--check-time-s", o.check_seconds, "The time limit of the checker")
+  app.add_option("--check-time-s", o.check_seconds, "The time limit of the checker, and of --check")
       ->transform(CLI::Validator(AsSeconds, ""))
       ->capture_default_str();
   app.add_option("--check-memory-mb", o.check_megabytes, "The memory limit of the checker")
@@ -240,18 +311,25 @@ ParsedOptions ParseOptions(int argc, char** argv) {
          "--start", o.start,
          "The shell command that starts a node of any other system. It may use {name} {data} "
          "{client_url} {client_port} {listen_peer_url} {listen_peer_port} {peer_url} {cluster} "
-         "{state}")
+         "{state} {advertise_client_url}")
       ->excludes("--system", "--endpoints");
   app.add_flag("--compare", o.compare, "Run raftkv too, on the same seed, and show both reports")
       ->excludes("--endpoints", "--report", "--history");
-  if (const auto code = cli::Parse(&app, argc, argv)) {
+  AddProgramFlags(&app, &o);
+  // CLI11 would rewrite some of the command's words, such as [a,b].
+  char** const end = argv + argc;
+  char** const dashes = std::find(argv, end, std::string_view("--"));
+  if (dashes != end) o.command.assign(dashes + 1, end);
+  if (const auto code = cli::Parse(&app, static_cast<int>(dashes - argv), argv)) {
     parsed.exit_code = *code == 0 ? 0 : kExitBadOptions;
     return parsed;
   }
   if (app.count("--seed") == 0) o.seed = std::random_device()() % 1'000'000;
   if (!o.start.empty()) o.system = "other";
   if (o.system == "etcd") o.start = EtcdStartCommand();
+  if (!o.command.empty()) LightenLoad(app, &o);
   std::string problem;
+  if (dashes != end && o.command.empty()) problem = "name the program to test after --";
   if (!endpoints.empty()) {
     const auto list = tools::ctl::ParseEndpoints(endpoints);
     if (list.ok()) {
@@ -276,7 +354,7 @@ ParsedOptions ParseOptions(int argc, char** argv) {
     const std::optional<uint64_t> bytes = ParseSize(preload_bytes);
     if (!bytes) problem = "--preload-bytes: a size such as 64MiB, or 0 for none";
     o.preload_bytes = bytes.value_or(0);
-  } else if (endpoints.empty()) {
+  } else if (endpoints.empty() && o.command.empty()) {
     o.preload_bytes = static_cast<uint64_t>(
         kPreloadDefault * std::clamp(o.seconds / kPreloadDefaultSeconds, 0.0, 1.0));
   }
@@ -285,6 +363,7 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   }
   if (problem.empty()) problem = ReadValueSizes(value_bytes, &o.value_bytes);
   if (problem.empty()) problem = ReadFaults(faults, &o);
+  if (problem.empty()) problem = CheckProgramFlags(app, o);
   if (problem.empty()) problem = Check(o);
   if (!problem.empty()) {
     std::fprintf(stderr, "raftkv-torture: %s\n", problem.c_str());

@@ -21,7 +21,14 @@ enum class Fault {
   kSlow,   // calls to a disk are slow: of one kind or all, on one node, a majority or all
   kHang,   // the same calls don't return
   kThin,   // a node's links carry few bytes a second
+  // These strike the user's program (program/program_faults.h).
+  kLostResponse,  // a write is committed, and the connection breaks before the response
+  kPauseProgram,  // SIGSTOP until its lease has expired
+  kStaleWatch,    // its watches miss events, which are then compacted
+  kKillProgram,   // SIGKILL, and a new start
 };
+
+inline bool StrikesProgram(Fault fault) { return fault >= Fault::kLostResponse; }
 
 std::string FaultName(Fault fault);
 // Returns the names in the order of --help.
@@ -79,7 +86,12 @@ struct Options {
   // Whether syncs do nothing. A power cut then loses acknowledged writes, so the run must fail.
   bool lying_disk = false;
   bool no_backup = false;
-  int restores = 0;  // 0: it depends on `seconds`
+  int restores = 0;                  // 0: it depends on `seconds`
+  std::vector<std::string> command;  // the user's program; empty: only the store is tested
+  std::string check;                 // the shell command that judges the program's result
+  int copies = 1;
+  bool repeat = false;
+  int rounds = 0;  // the faults end once each has taken effect so often; 0: only after `seconds`
 };
 
 // Holds the options, or an exit code if the program must end at once (--help, a wrong flag).

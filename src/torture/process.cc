@@ -3,12 +3,14 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
 #include <cstring>
+#include <filesystem>
 #include <thread>
 
 namespace raftkv::torture {
@@ -28,10 +30,33 @@ std::string HowItEnded(int status) {
   return "exit code " + std::to_string(WEXITSTATUS(status));
 }
 
+std::string ProgramDirectory() {
+  std::error_code error;
+  return fs::read_symlink("/proc/self/exe", error).parent_path();
+}
+
+std::string Preloadable(const std::string& path) {
+  if (path.find_first_of(" :") == std::string::npos) return path;
+  const int descriptor = open(path.c_str(), O_RDONLY);
+  return descriptor < 0 ? path : "/proc/self/fd/" + std::to_string(descriptor);
+}
+
+void AllowAllDescriptors() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
+  limit.rlim_cur = limit.rlim_max;
+  (void)setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 Status Process::Start(const std::vector<std::string>& command,
                       const std::vector<std::string>& environment, const std::string& log_path) {
   const int log = open(log_path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   if (log < 0) return SystemError("open " + log_path);
+  return Start(command, environment, log);
+}
+
+Status Process::Start(const std::vector<std::string>& command,
+                      const std::vector<std::string>& environment, int log) {
   std::vector<char*> arguments = Pointers(command);
   std::vector<char*> variables = Pointers(environment);
   variables.pop_back();

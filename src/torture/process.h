@@ -15,6 +15,17 @@ namespace raftkv::torture {
 // Describes a status of wait(2) in words.
 std::string HowItEnded(int status);
 
+// Returns the directory of this program.
+std::string ProgramDirectory();
+
+// LD_PRELOAD can't name a path with a space or a colon. Such a library is named by a descriptor,
+// which stays open for the nodes to inherit.
+std::string Preloadable(const std::string& path);
+
+// Every client has a connection to every node, every link two: more than the usual 1024. The nodes
+// get this limit from here.
+void AllowAllDescriptors();
+
 // The process dies with the thread that started it. This class is not thread-safe.
 class Process {
  public:
@@ -27,6 +38,9 @@ class Process {
   // which are added to this process's own.
   Status Start(const std::vector<std::string>& command, const std::vector<std::string>& environment,
                const std::string& log_path);
+  // Does the same with the output going to the descriptor `log`, and closes that.
+  Status Start(const std::vector<std::string>& command, const std::vector<std::string>& environment,
+               int log);
   // Sends SIGKILL, and waits until the process is gone.
   void Kill();
   void Signal(int number) const;

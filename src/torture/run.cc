@@ -1,9 +1,7 @@
 #include "torture/run.h"
 
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -14,7 +12,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <optional>
 #include <thread>
 #include <utility>
@@ -30,7 +27,9 @@
 #include "torture/cluster.h"
 #include "torture/faults/nemesis.h"
 #include "torture/judges/stream_proof.h"
+#include "torture/program/program_run.h"
 #include "torture/reports/machine.h"
+#include "torture/reports/progress.h"
 #include "torture/reports/report.h"
 #include "torture/reports/wording.h"
 #include "torture/room.h"
@@ -48,7 +47,6 @@ constexpr double kSettleSeconds = 60;
 constexpr double kOperationsWithAWrite = 20;
 // With more, the small disk of the fault `disk` would take too much memory.
 constexpr uint64_t kPreloadOnSmallDiskMax = 64 << 20;
-constexpr auto kSayEvery = std::chrono::seconds(5);
 constexpr char kShimName[] = "raftkv-torture-shim.so";
 constexpr char kDiskName[] = "raftkv-torture-disk";
 constexpr char kCallerName[] = "raftkv-torture-caller.so";
@@ -58,39 +56,14 @@ std::atomic<bool> interrupted{false};
 
 void OnSignal(int) { interrupted = true; }
 
-std::string ProgramDirectory() {
-  std::error_code error;
-  return fs::read_symlink("/proc/self/exe", error).parent_path();
-}
-
-// LD_PRELOAD can't name a path with a space or a colon. Such a library is named by a descriptor,
-// which stays open for the nodes to inherit.
-std::string Preloadable(const std::string& path) {
-  if (path.find_first_of(" :") == std::string::npos) return path;
-  const int descriptor = open(path.c_str(), O_RDONLY);
-  return descriptor < 0 ? path : "/proc/self/fd/" + std::to_string(descriptor);
-}
-
 steady_clock::time_point After(double seconds) {
   return steady_clock::now() +
          std::chrono::duration_cast<steady_clock::duration>(std::chrono::duration<double>(seconds));
 }
 
-// A line for people, with the time. Thread-safe.
-void Say(const std::string& line) {
-  static std::mutex mutex;
-  std::lock_guard lock(mutex);
-  std::printf("%6.1f s  %s\n", static_cast<double>(NowNs()) / 1e9, line.c_str());
+void PrintLine(const TranscriptLine& line) {
+  std::printf("%s\n", FormatLine(line).c_str());
   std::fflush(stdout);
-}
-
-// Every client has a connection to every node, every link two: more than the usual 1024. The nodes
-// get this limit from here.
-void AllowAllDescriptors() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  limit.rlim_cur = limit.rlim_max;
-  (void)setrlimit(RLIMIT_NOFILE, &limit);
 }
 
 bool WriteFile(const std::string& path, const std::string& bytes) {
@@ -100,32 +73,6 @@ bool WriteFile(const std::string& path, const std::string& bytes) {
   if (file.fail()) std::fprintf(stderr, "raftkv-torture: can't write %s\n", path.c_str());
   return !file.fail();
 }
-
-// Says every few seconds how many operations there were.
-class Progress {
- public:
-  explicit Progress(const Recorder* recorder) : recorder_(recorder), thread_([this] { Loop(); }) {}
-  ~Progress() {
-    stop_ = true;
-    thread_.join();
-  }
-
- private:
-  void Loop() {
-    auto next = steady_clock::now() + kSayEvery;
-    while (!stop_) {
-      std::this_thread::sleep_for(std::chrono::milliseconds(50));
-      if (steady_clock::now() < next) continue;
-      next += kSayEvery;
-      Say(Counted(recorder_->operations(), "operation") + ", " + std::to_string(recorder_->ok()) +
-          " succeeded");
-    }
-  }
-
-  const Recorder* const recorder_;
-  std::atomic<bool> stop_{false};
-  std::thread thread_;
-};
 
 class TortureRun {
  public:
@@ -144,12 +91,19 @@ class TortureRun {
     }
     Break();
     Settle();
-    Judge();
+    if (!AreChecksSpoiled()) Judge();
     return Finish();
   }
 
  private:
   Options& options() { return report_.options; }
+
+  // Prints a line for people, with the time. Thread-safe.
+  void Say(const std::string& line) { transcript_.AddEvent(NowNs(), line); }
+  auto Sayer() { return std::bind_front(&TortureRun::Say, this); }
+
+  // Returns whether the user's program has changed what the store's checks rely on.
+  bool AreChecksSpoiled() { return program_ && program_->HasInterfered(); }
 
   int CouldNotRun(const Status& status, int code = kExitCouldNotRun) {
     std::fprintf(stderr, "raftkv-torture: %s\n", status.message().c_str());
@@ -160,6 +114,7 @@ class TortureRun {
   }
 
   void Problem(const std::string& what) {
+    if (AreChecksSpoiled()) return;
     Say("PROBLEM: " + what);
     report_.problems.push_back(what);
   }
@@ -244,8 +199,9 @@ class TortureRun {
   }
 
   Status MakeCluster() {
+    if (!options().command.empty()) RAFTKV_RETURN_IF_ERROR(CheckRunnable(options().command[0]));
     RAFTKV_RETURN_IF_ERROR(CheckRoom(options().directory));
-    RAFTKV_RETURN_IF_ERROR(FitPreload(&options(), Say));
+    RAFTKV_RETURN_IF_ERROR(FitPreload(&options(), Sayer()));
     if (options().preload_bytes > kPreloadOnSmallDiskMax) {
       RAFTKV_RETURN_IF_ERROR(
           LeaveOut(Fault::kDisk, "its disk is in memory, so --preload-bytes may be 64MiB at most"));
@@ -281,6 +237,10 @@ class TortureRun {
     if (const Status mounted = cluster_->TryDisk(); !mounted.ok()) {
       for (const Fault fault : need_fuse)
         RAFTKV_RETURN_IF_ERROR(LeaveOut(fault, mounted.message()));
+    }
+    if (!options().command.empty()) {
+      program_ = std::make_unique<ProgramRun>(options(), &transcript_, &interrupted);
+      RAFTKV_RETURN_IF_ERROR(program_->Prepare(cluster_.get()));
     }
     if (options().secure) {
       RAFTKV_ASSIGN_OR_RETURN(security_, Security::Make(options().directory + "/certificates"));
@@ -373,7 +333,7 @@ class TortureRun {
   Status Watch() { return cluster_ ? cluster_->CheckRunning() : Status::Ok(); }
 
   void Break() {
-    const Progress progress(recorder_.get());
+    const Progress progress(recorder_.get(), Sayer());
     const auto deadline = After(options().seconds);
     if (!cluster_) {
       while (!interrupted && recorder_->malformed().empty() && steady_clock::now() < deadline) {
@@ -383,9 +343,15 @@ class TortureRun {
       return;
     }
     meter_.emplace(network());
-    Nemesis nemesis(options(), cluster_.get(), recorder_.get(), Say);
+    if (program_) {
+      program_->Start(*cluster_, streams_->historian(), {workload_->prefix(), data_->prefix()});
+      program_->WaitForFirstCall();
+    }
+    Nemesis nemesis(options(), cluster_.get(), recorder_.get(), Sayer(),
+                    program_ ? program_->faults() : nullptr);
     while (!interrupted && all_well() && recorder_->malformed().empty() &&
            steady_clock::now() < deadline) {
+      if (program_ && (program_->IsOver() || nemesis.HasDoneRounds())) break;
       if (const Status round = nemesis.Round(deadline); !round.ok()) WentWrong(round);
       CountStoreActivity();
     }
@@ -401,7 +367,10 @@ class TortureRun {
     Say("the faults are over");
     meter_.emplace(network());
     streams_->OnFaultsOver();
-    if (Proven(cluster_ ? cluster_->Heal() : Status::Ok()) && Proven(WaitForProgress())) {
+    const bool serves = Proven(cluster_ ? cluster_->Heal() : Status::Ok()) && !AreChecksSpoiled() &&
+                        Proven(WaitForProgress());
+    if (program_) FinishProgram(serves);
+    if (serves && !AreChecksSpoiled()) {
       workload_->Stop();
       data_->Stop();
       (void)(Proven(workload_->ReadAll()) && Proven(data_->ReadAll(kSettleSeconds)) &&
@@ -441,6 +410,14 @@ class TortureRun {
     for (const auto& [error, times] : report_.errors) {
       if (IsRefusal(error)) Problem("the load was refused what it may do: " + error);
     }
+  }
+
+  void FinishProgram(bool store_serves) {
+    report_.program = program_->Finish(store_serves);
+    for (std::string& line : LeaveOutFaultsWithoutTarget(report_.program->use, &options())) {
+      report_.left_out.push_back(std::move(line));
+    }
+    Say("checking the store");
   }
 
   // Every node serves, and every client gets a write through.
@@ -516,8 +493,9 @@ class TortureRun {
   }
 
   int Finish() {
+    if (program_) report_.program->transcript = transcript_.TakeLines();
     const std::string text = TextReport(report_);
-    const bool written = WriteFile(options().report + ".txt", text) &&
+    const bool written = WriteFile(options().report + ".txt", text + TimelineText(report_)) &&
                          WriteFile(options().report + ".json", JsonReport(report_)) &&
                          WriteFile(options().report + ".html", HtmlReport(report_));
     std::printf("%s", text.c_str());
@@ -543,6 +521,7 @@ class TortureRun {
   }
 
   Report report_;
+  Transcript transcript_{PrintLine};
   std::string temporary_;    // empty: the directory is the user's
   bool is_started_ = false;  // there may be something to look at
   std::vector<std::string> endpoints_;
@@ -556,6 +535,7 @@ class TortureRun {
   std::unique_ptr<DataWriters> data_;
   std::optional<StoreMeter> store_meter_;  // only of raftkv's nodes that this program started
   std::unique_ptr<StreamProof> streams_;
+  std::unique_ptr<ProgramRun> program_;  // null without a COMMAND
 };
 
 }  // namespace

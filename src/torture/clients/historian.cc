@@ -65,6 +65,7 @@ StatusOr<StoreHistory> ReadHistory(tools::ctl::Client* client, const std::string
 Historian::Historian(const Options& options, std::vector<std::string> endpoints, std::string prefix,
                      int64_t first, VersionPool* pool)
     : compacts_(options.endpoints.empty()),
+      compacts_at_random_(compacts_ && options.command.empty()),
       endpoints_(std::move(endpoints)),
       prefix_(std::move(prefix)),
       pool_(pool),
@@ -86,17 +87,30 @@ void Historian::Stop() {
 void Historian::Run() {
   while (!stop_ && wrong_.empty()) {
     const auto next = steady_clock::now() + milliseconds(rng_.Between(kFollowMsMin, kFollowMsMax));
-    while (!stop_ && steady_clock::now() < next) std::this_thread::sleep_for(milliseconds(50));
+    while (!stop_ && steady_clock::now() < next) {
+      std::this_thread::sleep_for(milliseconds(50));
+      if (preparations_asked_ > preparations_done_) break;
+    }
     if (stop_) return;
+    const uint64_t asked = preparations_asked_;
     const StatusOr<int64_t> last = PutMark();
     if (!last.ok()) continue;
     const std::string& endpoint = endpoints_[rng_.Below(endpoints_.size())];
     const Status followed = Follow(endpoint, *last, kFollowSeconds);
     if (followed.code() == Code::kCorruption) wrong_ = followed.message();
-    if (followed.ok() && compacts_ && history_.last > compacted_ && rng_.Percent(50)) {
+    if (followed.ok() && asked > preparations_done_) {
+      compacted_ = history_.last;
+      preparations_done_ = asked;
+    }
+    if (followed.ok() && compacts_at_random_ && history_.last > compacted_ && rng_.Percent(50)) {
       (void)Compact(ChooseCompaction());
     }
   }
+  preparations_done_ = UINT64_MAX;  // no more will be read, so nobody needs to wait
+}
+
+std::function<bool()> Historian::PrepareForCompaction() {
+  return [this, asked = ++preparations_asked_] { return preparations_done_ >= asked; };
 }
 
 StatusOr<int64_t> Historian::PutMark() {

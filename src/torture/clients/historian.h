@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -16,7 +17,8 @@
 namespace raftkv::torture {
 
 // Reads the history with a new watch every few seconds, at any node. If this program started the
-// cluster, it also compacts, so that watches from the past are cancelled.
+// cluster, it also compacts, so that watches from the past are cancelled. Beside a user's program it
+// leaves that to the fault stale-watch, so that the timeline shows every compaction.
 class Historian {
  public:
   // Follows the keys with `prefix` from revision `first` on. No such key may exist before that
@@ -40,6 +42,9 @@ class Historian {
   const std::string& wrong() const { return wrong_; }
   // Returns an upper bound for the revisions of all compactions requested so far. Thread-safe.
   int64_t compacted() const { return compacted_; }
+  // Asks to read all history up to now and to raise compacted() that far, so that somebody else can
+  // compact it. Returns a function that says whether that is done. Both are thread-safe.
+  std::function<bool()> PrepareForCompaction();
 
  private:
   void Run();
@@ -54,6 +59,7 @@ class Historian {
   Status Compact(int64_t revision);
 
   const bool compacts_;
+  const bool compacts_at_random_;
   const std::vector<std::string> endpoints_;
   const std::string prefix_;
   VersionPool* const pool_;
@@ -62,6 +68,8 @@ class Historian {
   StoreHistory history_;
   KeyState state_;  // the keys at the end of history_
   std::atomic<int64_t> compacted_{0};
+  std::atomic<uint64_t> preparations_asked_{0};
+  std::atomic<uint64_t> preparations_done_{0};
   std::string wrong_;
   std::atomic<bool> stop_{false};
   std::thread thread_;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "torture/faults/wipe.h"
+#include "torture/program/program_faults.h"
 
 namespace raftkv::torture {
 namespace {
@@ -33,11 +34,12 @@ void Shuffle(std::vector<T>* list, Rng* rng) {
 }  // namespace
 
 Nemesis::Nemesis(const Options& options, Cluster* cluster, Recorder* recorder,
-                 std::function<void(const std::string&)> say)
+                 std::function<void(const std::string&)> say, ProgramFaults* program)
     : options_(options),
       cluster_(cluster),
       recorder_(recorder),
       say_(std::move(say)),
+      program_(program),
       rng_(options.seed) {}
 
 Fault Nemesis::Choose() {
@@ -45,10 +47,42 @@ Fault Nemesis::Choose() {
     first_bag_ = faults_.empty();
     bag_.assign(options_.faults.begin(), options_.faults.end());
     Shuffle(&bag_, &rng_);
+    // The program's faults are drawn first, because a test suite may end soon.
+    std::stable_partition(bag_.begin(), bag_.end(), std::not_fn(StrikesProgram));
   }
   const Fault fault = bag_.back();
   bag_.pop_back();
   return fault;
+}
+
+std::optional<Fault> Nemesis::ChooseBesideProgram() {
+  if (program_->IsOver()) return std::nullopt;
+  // A program that starts slowly must not wait a whole round for these.
+  for (const Fault fault : postponed_) {
+    if (program_->LacksTarget(fault)) continue;
+    postponed_.erase(fault);
+    return fault;
+  }
+  do {
+    const Fault fault = Choose();
+    if (program_->LacksTarget(fault)) {
+      postponed_.insert(fault);
+    } else if (IsDue(fault)) {
+      return fault;
+    }
+  } while (!bag_.empty());
+  return std::nullopt;
+}
+
+bool Nemesis::IsDue(Fault fault) const {
+  if (program_->LacksTarget(fault) && !options_.named.contains(fault)) return false;
+  return options_.rounds == 0 || (fault == Fault::kPower && power_.changes == 0) ||
+         std::ranges::count(faults_, FaultName(fault), &FaultSpan::name) < options_.rounds;
+}
+
+bool Nemesis::HasDoneRounds() const {
+  return options_.rounds > 0 &&
+         std::ranges::none_of(options_.faults, [this](Fault fault) { return IsDue(fault); });
 }
 
 std::vector<int> Nemesis::SomeNodes(bool all_too) {
@@ -69,7 +103,7 @@ std::string Nemesis::Names(const std::vector<int>& nodes) const {
 
 Status Nemesis::Wait(milliseconds time, steady_clock::time_point deadline) {
   deadline = std::min(deadline, steady_clock::now() + time);
-  while (steady_clock::now() < deadline) {
+  while (steady_clock::now() < deadline && !(program_ && program_->IsOver())) {
     RAFTKV_RETURN_IF_ERROR(cluster_->CheckRunning());
     std::this_thread::sleep_for(milliseconds(20));
   }
@@ -88,7 +122,13 @@ Status Nemesis::StayCalm(steady_clock::time_point deadline) {
 Status Nemesis::Round(steady_clock::time_point deadline) {
   RAFTKV_RETURN_IF_ERROR(StayCalm(deadline));
   if (options_.faults.empty() || steady_clock::now() + kFaultMin >= deadline) return Status::Ok();
-  const Fault fault = Choose();
+  const std::optional<Fault> chosen = program_ ? ChooseBesideProgram() : Choose();
+  if (!chosen) return Status::Ok();
+  const Fault fault = *chosen;
+  if (StrikesProgram(fault)) {
+    if (auto span = program_->Strike(fault, deadline)) faults_.push_back(std::move(*span));
+    return Status::Ok();
+  }
   FaultSpan span;
   span.name = FaultName(fault);
   span.begin_ns = NowNs();
@@ -99,6 +139,7 @@ Status Nemesis::Round(steady_clock::time_point deadline) {
       Wait(Between(&rng_, kFaultMin.count(), first_bag_ ? kFirstFaultMsMax : 4000), deadline);
   if (waited.ok()) RAFTKV_RETURN_IF_ERROR(cluster_->Mend());
   span.end_ns = NowNs();
+  if (program_) say_(span.name + ": over");
   if (fault == Fault::kSlow || fault == Fault::kHang) {
     const int64_t delayed = cluster_->DelayedCalls() - delayed_before;
     if (delayed == 0) {
@@ -161,6 +202,11 @@ Status Nemesis::Begin(Fault fault, FaultSpan* span) {
       span->what = wipe.what();
       return wipe.Run();
     }
+    case Fault::kLostResponse:
+    case Fault::kPauseProgram:
+    case Fault::kStaleWatch:
+    case Fault::kKillProgram:
+      break;  // ProgramFaults makes these
   }
   return Status::Ok();
 }

@@ -8,7 +8,7 @@ namespace raftkv::torture {
 
 std::string EtcdStartCommand() {
   return "etcd --name={name} --data-dir={data} --listen-client-urls={client_url} "
-         "--advertise-client-urls={client_url} --listen-peer-urls={listen_peer_url} "
+         "--advertise-client-urls={advertise_client_url} --listen-peer-urls={listen_peer_url} "
          "--initial-advertise-peer-urls={peer_url} --initial-cluster={cluster} "
          "--initial-cluster-state={state} "
          // These match what raftkvd runs with (cluster.cc).

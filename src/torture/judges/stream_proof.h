@@ -55,6 +55,7 @@ class StreamProof {
   StreamReport Judge(const check::History& operations) const;
   // Returns the events of all keys. Call it after EndWatches or Stop.
   const StoreHistory& history() const { return historian_.history(); }
+  Historian* historian() { return &historian_; }
 
  private:
   StreamProof(const Options& options, const std::vector<std::string>& endpoints,

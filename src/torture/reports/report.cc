@@ -86,13 +86,71 @@ uint64_t Acknowledged(const Report& report) {
   return report.writes.acknowledged + report.data.acknowledged;
 }
 
+bool HasStoreFailed(const Report& report) {
+  return !report.problems.empty() ||
+         (report.checked && report.check.verdict == check::Verdict::kIllegal);
+}
+
+bool HasProgramFailed(const Report& report) {
+  return report.program && !report.program->failure.empty();
+}
+
+// Returns who is to blame for a failure; empty if nothing failed. The application is blamed only
+// if the store has passed all its checks.
+std::string Culprit(const Report& report) {
+  if (HasStoreFailed(report)) return "store";
+  if (!HasProgramFailed(report)) return "";
+  const bool has_store_passed = report.checked && report.check.verdict == check::Verdict::kOk &&
+                                report.streams.is_complete && report.hindrances.empty();
+  return has_store_passed ? "application" : "unknown";
+}
+
+std::string ProgramLines(const Report& report) {
+  if (!report.program) return "";
+  const ProgramReport& program = *report.program;
+  const ProgramUse& use = program.use;
+  std::string out = fmt::format("program: {}, {}, {}, {}", Counted(use.calls, "call"),
+                                Counted(use.writes, "committed write"),
+                                Counted(use.leases, "lease"), Counted(use.watches, "watch stream"));
+  if (program.successes > 0) out += "; exited with 0 " + Counted(program.successes, "time");
+  out += program.has_passed_check ? "; the check passed\n" : "\n";
+  if (HasStoreFailed(report)) {
+    return out + "THE STORE FAILED, so the run says nothing about the application\n";
+  }
+  if (!HasProgramFailed(report)) return out;
+  const std::string how = program.failure + (use.calls == 0 ? " before it called the store" : "");
+  if (Culprit(report) == "application") {
+    return out + "THE APPLICATION FAILED: " + how + ", and the store passed its checks\n";
+  }
+  return out + "CAUSE UNKNOWN: " + how +
+         ", and the store's checks are incomplete: " + Join(NotProven(report), "; ") + "\n";
+}
+
+Json ProgramJson(const Report& report) {
+  const ProgramReport& program = *report.program;
+  Json timeline = Json::array();
+  for (const TranscriptLine& line : program.transcript) {
+    timeline.push_back({{"at_ns", line.at_ns}, {"source", line.source}, {"text", line.text}});
+  }
+  return {{"command", report.options.command},
+          {"calls", program.use.calls},
+          {"writes", program.use.writes},
+          {"leases", program.use.leases},
+          {"watches", program.use.watches},
+          {"successes", program.successes},
+          {"check_passed", program.has_passed_check},
+          {"failure", program.failure},
+          {"timeline", std::move(timeline)}};
+}
+
 // Whether no more can be lost than were found.
 bool AreAllWritesChecked(const Report& report) {
-  return report.streams.is_complete && report.data.is_checked && ExitCode(report) != 1;
+  return report.streams.is_complete && report.data.is_checked && !HasStoreFailed(report);
 }
 
 // Nothing if none was found, but that does not prove that none was lost.
 std::optional<uint64_t> LostWrites(const Report& report) {
+  if (report.program && !report.program->use.interference.empty()) return std::nullopt;
   const uint64_t lost = report.writes.lost + report.data.lost;
   return lost > 0 || AreAllWritesChecked(report) ? std::optional(lost) : std::nullopt;
 }
@@ -131,6 +189,10 @@ Json NumberOrNull(const std::optional<uint64_t>& count) { return count ? Json(*c
 }  // namespace
 
 std::vector<std::string> NotProven(const Report& report) {
+  if (report.program && !report.program->use.interference.empty()) {
+    return {"the store can't be judged beside this program, because " +
+            report.program->use.interference};
+  }
   std::vector<std::string> why;
   if (!report.checked || report.check.verdict == check::Verdict::kUnknown) {
     why.emplace_back("the checker could not decide");
@@ -151,8 +213,18 @@ std::vector<std::string> NotProven(const Report& report) {
         Counted(static_cast<uint64_t>(std::llround(rate)), "time"), report.options.rate));
   }
   const std::map<std::string, FaultCount> counts = CountFaults(report);
-  for (const std::string& name : FaultNames(report.options.faults)) {
-    if (!counts.contains(name)) why.push_back("no " + name + " fault came up: raise --seconds");
+  std::vector<Fault> missing;
+  for (const Fault fault : report.options.faults) {
+    if (!counts.contains(FaultName(fault))) missing.push_back(fault);
+  }
+  if (!report.program) {
+    for (const Fault fault : missing) {
+      why.push_back("no " + FaultName(fault) + " fault came up: raise --seconds");
+    }
+  } else if (!report.interrupted) {
+    const std::vector<std::string> more =
+        ProgramNotProven(*report.program, report.options, missing);
+    why.insert(why.end(), more.begin(), more.end());
   }
   // All was synced each time: a node that syncs nothing would have come out of it as well.
   if (counts.contains(FaultName(Fault::kPower)) && report.power.changes == 0) {
@@ -165,8 +237,7 @@ std::vector<std::string> NotProven(const Report& report) {
 }
 
 int ExitCode(const Report& report) {
-  if (!report.problems.empty()) return 1;
-  if (report.checked && report.check.verdict == check::Verdict::kIllegal) return 1;
+  if (HasStoreFailed(report) || HasProgramFailed(report)) return 1;
   return NotProven(report).empty() ? 0 : 3;
 }
 
@@ -219,6 +290,13 @@ std::string TextReport(const Report& report) {
     out += TimesColumn(count, 8) + ": " + error + "\n";
   }
   for (const auto& [name, count] : CountFaults(report)) {
+    const auto is_of_program = [&wanted = name](Fault fault) {
+      return StrikesProgram(fault) && FaultName(fault) == wanted;
+    };
+    if (std::ranges::any_of(report.options.faults, is_of_program)) {
+      out += "fault " + name + " took effect " + Counted(count.times, "time") + "\n";
+      continue;
+    }
     out += fmt::format("fault {:<6} {}; ", name, TimesColumn(count.times, 4));
     if (count.unserved == count.times) {
       out += "not served again before the run ended";
@@ -270,10 +348,18 @@ std::string TextReport(const Report& report) {
   for (const std::string& gap : backup.gaps) out += "backup: a gap of " + gap + "\n";
   out += "history: " + report.history + "\n";
   for (const std::string& problem : report.problems) out += "PROBLEM: " + problem + "\n";
+  out += ProgramLines(report);
   const int code = ExitCode(report);
   out += code == 0   ? "PASS\n"
          : code == 1 ? "FAIL; again: " + ReplayCommand(report.options) + "\n"
                      : "NOT PROVEN: " + Join(NotProven(report), "; ") + "\n";
+  return out;
+}
+
+std::string TimelineText(const Report& report) {
+  if (!report.program) return "";
+  std::string out = "\ntimeline:\n";
+  for (const TranscriptLine& line : report.program->transcript) out += FormatLine(line) + "\n";
   return out;
 }
 
@@ -346,6 +432,10 @@ std::string JsonReport(const Report& report) {
                                {"p50_us", Percentile(second.latencies_us, 0.5)},
                                {"p99_us", Percentile(second.latencies_us, 0.99)},
                                {"max_us", Percentile(second.latencies_us, 1)}});
+  }
+  if (report.program) {
+    out["failed"] = Culprit(report).empty() ? Json() : Json(Culprit(report));
+    out["program"] = ProgramJson(report);
   }
   // The end of a node's log is cut at any byte, and errors are whatever a node answered.
   return out.dump(1, ' ', false, Json::error_handler_t::replace) + "\n";

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@
 #include "torture/judges/stream_proof.h"
 #include "torture/options.h"
 #include "torture/reports/machine.h"
+#include "torture/reports/program_report.h"
 #include "torture/reports/store_meter.h"
 
 namespace raftkv::torture {
@@ -44,7 +46,8 @@ struct Report {
   std::vector<std::string> hindrances;
   MachineUse machine;  // while faults were made
   CalmTime calm;
-  std::string history;  // the path of the history file
+  std::string history;                   // the path of the history file
+  std::optional<ProgramReport> program;  // only with a COMMAND
 };
 
 // Returns 0 if the run proved what was asked, 1 if something is wrong, and 3 if it is not proven.
@@ -58,6 +61,8 @@ std::string OutcomeName(const Report& report);
 std::vector<std::string> NotProven(const Report& report);
 
 std::string TextReport(const Report& report);
+// Returns the program's output among the faults; empty without a program.
+std::string TimelineText(const Report& report);
 std::string JsonReport(const Report& report);
 std::string HtmlReport(const Report& report);
 

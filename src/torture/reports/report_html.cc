@@ -61,6 +61,7 @@ class Page {
          {"p99", [](const Second& s) { return Percentile(s.latencies_us, 0.99) / 1000.0; }}},
         " ms");
     Leaders();
+    if (report_.program) Timeline();
     return out_;
   }
 
@@ -144,6 +145,15 @@ class Page {
               check::EscapeHtml(change.leader) + "</text>";
     }
     out_ += "</svg>";
+  }
+
+  void Timeline() {
+    out_ += "<h2>The program's output and the faults</h2><pre>";
+    for (const TranscriptLine& line : report_.program->transcript) {
+      const std::string text = check::EscapeHtml(FormatLine(line));
+      out_ += line.source.empty() ? "<b>" + text + "</b>\n" : text + "\n";
+    }
+    out_ += "</pre>";
   }
 
   const Report& report_;
