@@ -391,7 +391,8 @@ def test_a_named_fault_that_can_not_be_had_is_an_error(tmp_path):
 def test_a_run_that_is_interrupted_proves_nothing(tmp_path):
     with subprocess.Popen(
             [BIN_DIR / "raftkv-torture", "--dir", tmp_path / "run", "--seed", "1", "--preload-bytes", "0",
-             "--seconds", "60", "--faults", "none"], stdout=subprocess.PIPE, text=True) as run:
+             "--seconds", "60", "--faults", "none", "--nodes", "1", "--rate", "50"],
+            stdout=subprocess.PIPE, text=True) as run:
         said = ""
         while "operations" not in said:
             said = run.stdout.readline()
