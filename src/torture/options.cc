@@ -191,12 +191,14 @@ std::vector<std::string> FaultNames(const std::set<Fault>& faults) {
 }
 
 std::string ReplayCommand(const Options& options) {
+  std::string faults = options.faults.empty() ? "none" : Join(FaultNames(options.faults), ",");
+  // Faults that found no target in a program are left out afterwards, but the seed has shuffled them too.
+  if (!options.command.empty()) faults = ShellWord(options.faults_as_typed);
   std::string command = fmt::format(
       "raftkv-torture --seed {} --seconds {} --nodes {} --clients {} --keys {} --rate {} "
       "--watchers {} --lease-holders {} --lockers {} --faults {}",
       options.seed, static_cast<int>(options.seconds), options.nodes, options.clients, options.keys,
-      options.rate, options.watchers, options.lease_holders, options.lockers,
-      options.faults.empty() ? std::string("none") : Join(FaultNames(options.faults), ","));
+      options.rate, options.watchers, options.lease_holders, options.lockers, faults);
   command += fmt::format(" --preload-bytes {}", options.preload_bytes);
   if (options.preload_bytes > 0) {
     command +=
@@ -362,6 +364,7 @@ ParsedOptions ParseOptions(int argc, char** argv) {
     problem = "--value-bytes: it is for preloaded data, so give --preload-bytes above 0";
   }
   if (problem.empty()) problem = ReadValueSizes(value_bytes, &o.value_bytes);
+  o.faults_as_typed = faults;
   if (problem.empty()) problem = ReadFaults(faults, &o);
   if (problem.empty()) problem = CheckProgramFlags(app, o);
   if (problem.empty()) problem = Check(o);

@@ -89,6 +89,7 @@ struct Options {
   int restores = 0;                  // 0: it depends on `seconds`
   std::vector<std::string> command;  // the user's program; empty: only the store is tested
   std::string check;                 // the shell command that judges the program's result
+  std::string faults_as_typed = "all";
   int copies = 1;
   bool repeat = false;
   int rounds = 0;  // the faults end once each has taken effect so often; 0: only after `seconds`

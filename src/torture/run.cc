@@ -198,8 +198,19 @@ class TortureRun {
     return wanted ? path : "";
   }
 
+  Status FitToProgram() {
+    RAFTKV_RETURN_IF_ERROR(CheckRunnable(options().command[0]));
+    if (!options().named.contains(Fault::kDisk)) {
+      RAFTKV_RETURN_IF_ERROR(
+          LeaveOut(Fault::kDisk, "the program's data may not fit its small disk"));
+    }
+    if (!options().check.empty() || options().faults.size() == 1) return Status::Ok();
+    return LeaveOut(Fault::kKillProgram,
+                    "a killed program can't report what other faults did to it; add --check");
+  }
+
   Status MakeCluster() {
-    if (!options().command.empty()) RAFTKV_RETURN_IF_ERROR(CheckRunnable(options().command[0]));
+    if (!options().command.empty()) RAFTKV_RETURN_IF_ERROR(FitToProgram());
     RAFTKV_RETURN_IF_ERROR(CheckRoom(options().directory));
     RAFTKV_RETURN_IF_ERROR(FitPreload(&options(), Sayer()));
     if (options().preload_bytes > kPreloadOnSmallDiskMax) {

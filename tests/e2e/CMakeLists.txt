@@ -6,8 +6,8 @@ set(busy bench browser crash damaged_tables disk_doctor disk_space dump dump_lis
     changed_limit costly_requests large_responses large_writes largest_requests lasting_memory long_wal
     python_etcd3 rest_watch salvage salvage_etcd salvage_sweep snapshot torture torture_etcd watch_cluster web_page)
 # These start first, so that no run ends with one of them alone.
-set(long auth_secrets bench crash damaged_tables disk_doctor disk_space etcd_takeover histories lifecycle limits membership migrate
-    patroni python_etcd3 raft releases salvage_sweep sites sites_page snapshot torture torture_etcd upgrade watch_cluster way_back web_page)
+set(long auth_secrets bench crash crash_testing_page damaged_tables disk_doctor disk_space etcd_takeover histories lifecycle limits membership migrate
+    patroni python_etcd3 raft releases salvage_sweep sites sites_page snapshot torture torture_etcd torture_program upgrade watch_cluster way_back web_page)
 
 # Adds the ctest test `test`, which runs those tests of a file whose markers match `selection`.
 function(raftkv_e2e_part test file suite tier selection)

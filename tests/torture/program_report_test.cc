@@ -64,6 +64,8 @@ TEST_F(ProgramVerdict, SomethingMustJudgeTheResult) {
 }
 
 TEST_F(ProgramVerdict, AFaultWithoutEffectIsNoPass) {
+  report_.options.rounds = 2;
+  ExpectNotProven("in only 1 of 2 rounds");
   report_.faults.clear();
   ExpectNotProven("before lost-response came up: raise --seconds");
   program_.misses[Fault::kLostResponse] = "it was idle";

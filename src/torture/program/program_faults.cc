@@ -149,18 +149,22 @@ std::string ProgramFaults::OutlastLeases(int copy) {
   std::string miss = "the program held no lease at that time";
   std::vector<int64_t> leases;
   int64_t longest = 0;
+  int64_t too_long = 0;
   for (const int64_t lease : proxy_.With(&Traffic::LeasesOf, copy)) {
     const int64_t seconds = GrantedSeconds(lease).value_or(0);
     if (seconds == 0) continue;
     if (seconds > std::min<int64_t>(left.count(), kLeaseSecondsMax)) {
       miss = "a lease of " + std::to_string(seconds) + " s is too long: shorten it" +
              (seconds > kLeaseSecondsMax ? "" : ", or raise --seconds");
+      too_long = seconds;
       continue;
     }
     leases.push_back(lease);
     longest = std::max(longest, seconds);
   }
   if (leases.empty()) return miss;
+  if (too_long > 0)
+    Tell("its lease of " + std::to_string(too_long) + " s is too long, and is not tested");
   const bool have_expired = Await(static_cast<double>(longest) + kLikelySeconds, [&] {
     Idle(kAskEverySeconds);
     while (!leases.empty() && GrantedSeconds(leases.back()) == 0) leases.pop_back();

@@ -79,13 +79,21 @@ bool ProgramRun::IsOver() { return interrupted_ || program_->IsOver() || HasInte
 ProgramReport ProgramRun::Finish(bool store_serves) {
   ProgramReport report;
   report.has_ended_early = program_->IsOver();
-  if (store_serves) WaitFor(kRecoverySeconds, [&] { return IsOver(); });
+  // Without a check, only the exit code of the present run can tell what the last faults did.
+  const bool needs_exit = options_.repeat && options_.check.empty();
+  if (needs_exit) program_->StopRepeating();
+  if (needs_exit && !IsOver()) Say("waiting for the program to exit");
+  if (store_serves)
+    WaitFor(needs_exit ? options_.check_seconds : kRecoverySeconds, [&] { return IsOver(); });
+  const bool is_unjudged = needs_exit && store_serves && !IsOver();
   if (!program_->IsOver()) Say("stopping the program");
   program_->Stop(kTerminateSeconds);
   const Supervisor::Exits exits = program_->exits();
   report.successes = exits.successes;
   report.failure = exits.failure;
-  report.trouble = exits.trouble.message();
+  report.trouble =
+      is_unjudged ? "the program did not exit within --check-time-s, so nothing judged its last run"
+                  : exits.trouble.message();
   report.misses = faults_->misses();
   // Before the check, whose calls must not pass for the program's.
   report.use = proxy_.With(&Traffic::use);

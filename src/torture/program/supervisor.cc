@@ -191,7 +191,7 @@ void Supervisor::OnExit(Copy* copy, int status) {
   }
   // As output, because with --repeat these lines can be a flood too.
   transcript_->AddOutput(NowNs(), "", what);
-  copy->state = code == 0 && setup_.repeats ? Copy::State::kToStart : Copy::State::kFinished;
+  copy->state = code == 0 && repeats_ ? Copy::State::kToStart : Copy::State::kFinished;
   if (code == 0) {
     ++exits_.successes;
   } else if (exits_.code == 0) {

@@ -59,6 +59,8 @@ class Supervisor {
   // by itself. Otherwise Restart must follow.
   bool Kill(int copy);
   void Restart(int copy);
+  // Lets each copy run to its next exit, and starts none again.
+  void StopRepeating() { repeats_ = false; }
   // Sends SIGTERM to all processes, and SIGKILL to those that are left after `seconds`.
   void Stop(double seconds);
 
@@ -81,6 +83,7 @@ class Supervisor {
   uint64_t log_bytes_ = 0;
   mutable Mutex mutex_;  // also guards each copy's state
   Exits exits_ RAFTKV_GUARDED_BY(mutex_);
+  std::atomic<bool> repeats_{setup_.repeats};
   std::atomic<bool> stop_{false};
   std::thread thread_;
 };

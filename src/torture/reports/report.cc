@@ -215,7 +215,13 @@ std::vector<std::string> NotProven(const Report& report) {
   const std::map<std::string, FaultCount> counts = CountFaults(report);
   std::vector<Fault> missing;
   for (const Fault fault : report.options.faults) {
-    if (!counts.contains(FaultName(fault))) missing.push_back(fault);
+    const auto count = counts.find(FaultName(fault));
+    if (count == counts.end()) {
+      missing.push_back(fault);
+    } else if (count->second.times < static_cast<uint64_t>(report.options.rounds)) {
+      why.push_back(fmt::format("{} took effect in only {} of {} rounds: raise --seconds",
+                                count->first, count->second.times, report.options.rounds));
+    }
   }
   if (!report.program) {
     for (const Fault fault : missing) {
