@@ -13,7 +13,7 @@ from harness.certificates import Authority
 from harness.client import Client, rpc
 from harness.cluster import BIN_DIR
 from harness.gateway import b64
-from harness.http2 import Http2
+from http2 import Http2
 from harness.sanitizers import SANITIZED, patient
 from harness.wait import wait_until
 
