@@ -81,7 +81,8 @@ bool Nemesis::IsDue(Fault fault) const {
 }
 
 bool Nemesis::HasDoneRounds() const {
-  return options_.rounds > 0 &&
+  // Right after its first call, a program may not have given any fault a target yet.
+  return options_.rounds > 0 && !faults_.empty() &&
          std::ranges::none_of(options_.faults, [this](Fault fault) { return IsDue(fault); });
 }
 

@@ -86,8 +86,9 @@ def test_a_kill_between_two_writes_fails_the_next_start(tmp_path):
     assert (report["failed"], report["program"]["failure"]) == ("application", "program exited with code 7")
 
 
-def test_a_suite_that_reports_its_failure_late_is_not_cut_short(tmp_path):
-    script = "etcdctl --dial-timeout=60s --command-timeout=60s put a b || { sleep 6; exit 1; }; sleep .3"
+def test_a_suite_that_writes_late_and_fails_late_is_not_cut_short(tmp_path):
+    script = """$CTL get a; sleep 1
+                etcdctl --dial-timeout=60s --command-timeout=60s put a b || { sleep 6; exit 1; }"""
     report = run(tmp_path, "--faults", "program", "--rounds", 1, "--repeat", "--", "sh", "-c", script)
     assert (report["failed"], report["program"]["failure"]) == ("application", "program exited with code 1")
 
