@@ -219,11 +219,8 @@ Status Follower::CopyCompaction() {
 }
 
 Status Follower::CompareSome() {
-  if (comparison_.has_seen_all() && options_.is_trial && steady_clock::now() >= next_page_) {
-    const double pause_s =
-        static_cast<double>(LiveComparison::kPageKeysMax) / options_.compare_rate;
-    next_page_ =
-        steady_clock::now() + duration_cast<milliseconds>(std::chrono::duration<double>(pause_s));
+  const milliseconds page_period(1000 * LiveComparison::kPageKeysMax / options_.compare_rate);
+  if (comparison_.has_seen_all() && options_.is_trial && IsDue(&next_page_, page_period)) {
     RAFTKV_RETURN_IF_ERROR(comparison_.ComparePage(copied()));
   }
   // The first pass is not paced, because no switch is possible before its end.
@@ -241,7 +238,7 @@ Status Follower::CompareSome() {
   return Status::Ok();
 }
 
-// Returns OK for an error of the comparison that a later step may not have.
+// Returns OK if the comparison failed to read, and the next step should try again.
 Status Follower::UnlessTemporary(const Status& status) {
   if (status.code() != Code::kUnavailable) return status;
   if (status.reason() == Reason::kCompacted) return CatchUp();

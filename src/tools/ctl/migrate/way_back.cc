@@ -17,7 +17,7 @@ namespace {
 // A lease that waits for the deletion of its keys must not expire while this program is down.
 constexpr int64_t kTtlOfEndedLeaseS = int64_t{24} * 3600;
 
-// A server's refusal can have the same code as a difference, but has a reason too.
+// A server's refusal can be kFailedPrecondition too. Unlike a difference, it carries a Reason.
 bool NeedsReseeding(const Status& status) {
   return status.code() == Code::kFailedPrecondition && status.reason() == Reason::kNone;
 }
@@ -54,7 +54,7 @@ class WayBack : public Follower {
     cluster_ = target.cluster_id();
     needs_marker_ = !options_.is_reseeded;
     RAFTKV_RETURN_IF_ERROR(CheckMarker());
-    // Nobody has renewed the source's leases since the last run, so they can't wait for the lock.
+    // Nobody has renewed the source's leases since the last run, so renew them before locking.
     RAFTKV_RETURN_IF_ERROR(leases_.Adopt());
     RAFTKV_RETURN_IF_ERROR(HoldLock());
     RAFTKV_ASSIGN_OR_RETURN(const auto source, source_.Header());
