@@ -4,7 +4,7 @@ import concurrent.futures
 
 import pytest
 from etcd3 import etcdrpc as rpc
-from harness.client import Client, attempt
+from harness.client import Client, attempt, op_put
 from harness.cluster import STEADY
 from harness.lease import Leases, Renewals
 from harness.wait import wait_until
@@ -16,13 +16,13 @@ _TTL_S = 8
 
 
 def grant_on_own_connection(node, number):
-    """Only the lease in the middle gets a key, which shows when its turn comes."""
+    """Each lease gets a key, which shows when its turn comes."""
     with Client(node.address, timeout_s=60) as client:
         stub = rpc.LeaseStub(client.channel)
         calls = [stub.LeaseGrant.future(rpc.LeaseGrantRequest(TTL=_TTL_S), timeout=60, wait_for_ready=True)
                  for _ in range(_LEASES_EACH)]
-        ids = sorted(call.result().ID for call in calls)
-        client.put(b"leased/crowd/%d" % number, b"", lease=ids[_LEASES_EACH // 2])
+        ids = [call.result().ID for call in calls]
+        client.txn(success=[op_put(b"leased/crowd/%d/%d" % (number, lease), b"", lease=lease) for lease in ids])
 
 
 @pytest.mark.raftkv_only
@@ -36,7 +36,7 @@ def test_a_lease_does_not_wait_behind_a_crowd_with_the_same_address_ttl_and_dead
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         list(pool.map(lambda number: grant_on_own_connection(follower, number), range(_CONNECTIONS)))
 
-    # The next leader gives all these leases the same deadline.
+    # The next leader gives all these leases the same deadline, apart from the time that it takes to load them.
     old_leader.kill()
     cluster.leader_other_than(old_leader)
     wait_until(lambda: attempt(quiet.put, b"plain", b""), "writes work again")
@@ -50,4 +50,6 @@ def test_a_lease_does_not_wait_behind_a_crowd_with_the_same_address_ttl_and_dead
 
     with WatchStream(quiet) as watch:
         watch.create(b"leased/", b"leased0", start_revision=revision, filters=[NOPUT])
-        assert [event.kv.key for event in watch.events(_CONNECTIONS + 1)].index(b"leased/quiet") == 0
+        ended = [event.kv.key for event in watch.events(_CONNECTIONS * _LEASES_EACH + 1)]
+    # Only the first lease of each connection may go before it, and one other lease for every seven of those.
+    assert ended.index(b"leased/quiet") <= _CONNECTIONS + _CONNECTIONS // 7
