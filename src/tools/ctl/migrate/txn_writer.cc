@@ -130,7 +130,11 @@ Status TxnWriter::AddOperation(const mvccpb::Event& event, etcdserverpb::TxnRequ
 // sent in that form again, so etcd's default limits are enough.
 StatusOr<etcdserverpb::TxnResponse> TxnWriter::SendAsOne(EventSpan events) {
   const bool fits = CountFitting(events) == events.size();
+  PutsByKey puts;
   if (!fits) {
+    for (const mvccpb::Event& event : events) {
+      if (!IsDeletion(event)) puts.emplace(KeyOfEvent(event), &event);
+    }
     RAFTKV_ASSIGN_OR_RETURN(const int64_t lease, FindEndedLease(events));
     if (lease != 0) {
       leases_->Forget(lease);
@@ -141,7 +145,7 @@ StatusOr<etcdserverpb::TxnResponse> TxnWriter::SendAsOne(EventSpan events) {
   etcdserverpb::TxnRequest txn;
   for (EventSpan rest = events; !rest.empty();) {
     const size_t deletions = fits ? 0 : CountAscendingDeletions(rest);
-    RAFTKV_RETURN_IF_ERROR(deletions > 0 ? AddDeletions(rest.first(deletions), events, &txn)
+    RAFTKV_RETURN_IF_ERROR(deletions > 0 ? AddDeletions(rest.first(deletions), puts, &txn)
                                          : AddOperation(rest.front(), &txn));
     rest = rest.subspan(std::max<size_t>(deletions, 1));
   }
@@ -150,16 +154,18 @@ StatusOr<etcdserverpb::TxnResponse> TxnWriter::SendAsOne(EventSpan events) {
   return copy_->Call(&etcdserverpb::KV::Stub::Txn, txn);
 }
 
-// Deletes the keys of `run` with few ranges, none of which holds another key.
-Status TxnWriter::AddDeletions(EventSpan run, EventSpan revision, etcdserverpb::TxnRequest* txn) {
+// Deletes the keys of `run` with few ranges, none of which holds another key. `puts` are those of the
+// same revision.
+Status TxnWriter::AddDeletions(EventSpan run, const PutsByKey& puts,
+                               etcdserverpb::TxnRequest* txn) {
   const std::string& first = KeyOfEvent(run.front());
   const std::string& last = KeyOfEvent(run.back());
-  bool covers_put = false;
+  auto put = puts.lower_bound(first);
+  const bool covers_put = put != puts.end() && put->first <= last;
   bool would_delete_put = false;
   size_t existing = run.size();  // before the transaction
-  for (const mvccpb::Event& event : revision) {
-    if (IsDeletion(event) || KeyOfEvent(event) < first) continue;
-    covers_put = covers_put || KeyOfEvent(event) <= last;
+  for (; covers_put && !would_delete_put && put != puts.end(); ++put) {
+    const mvccpb::Event& event = *put->second;
     if (&event > run.data()) continue;
     if (!std::ranges::binary_search(run, KeyOfEvent(event), {}, KeyOfEvent)) {
       would_delete_put = true;
@@ -183,8 +189,8 @@ Status TxnWriter::AddDeletions(EventSpan run, EventSpan revision, etcdserverpb::
     }
   }
   if (run.size() == 1) return AddOperation(run.front(), txn);
-  RAFTKV_RETURN_IF_ERROR(AddDeletions(run.first(run.size() / 2), revision, txn));
-  return AddDeletions(run.subspan(run.size() / 2), revision, txn);
+  RAFTKV_RETURN_IF_ERROR(AddDeletions(run.first(run.size() / 2), puts, txn));
+  return AddDeletions(run.subspan(run.size() / 2), puts, txn);
 }
 
 // Returns the lease whose revocation at the copy would make exactly these events, or 0.

@@ -1,7 +1,9 @@
 // Writes the events of one cluster to another as transactions, through etcd's API alone.
 #pragma once
 
+#include <map>
 #include <span>
+#include <string_view>
 
 #include "tools/ctl/migrate/lease_mirror.h"
 #include "tools/ctl/migrate/side.h"
@@ -27,9 +29,11 @@ class TxnWriter {
   StatusOr<bool> WriteExactly(EventSpan events);
 
  private:
+  using PutsByKey = std::multimap<std::string_view, const mvccpb::Event*>;
+
   Status AddOperation(const mvccpb::Event& event, etcdserverpb::TxnRequest* txn);
   StatusOr<etcdserverpb::TxnResponse> SendAsOne(EventSpan events);
-  Status AddDeletions(EventSpan run, EventSpan revision, etcdserverpb::TxnRequest* txn);
+  Status AddDeletions(EventSpan run, const PutsByKey& puts, etcdserverpb::TxnRequest* txn);
   StatusOr<int64_t> FindEndedLease(EventSpan events);
 
   Side* const copy_;
