@@ -5,6 +5,7 @@
 #include "tools/ctl/migrate/live_comparison.h"
 #include "tools/ctl/migrate/side.h"
 #include "tools/ctl/migrate/trial_report.h"
+#include "tools/ctl/migrate/work_pace.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -153,6 +154,21 @@ TEST_F(TrialReportTest, WarnsOfAQuotaAndOfASilentCluster) {
   EXPECT_THAT(At(1s, 5, 5), testing::Contains(HasSubstr("90% of its quota")));
   facts_.target.status = {Code::kUnknown, "no connection"};
   EXPECT_THAT(At(2s, 5, 5), ElementsAre(HasSubstr("may lack the writes after revision 5")));
+}
+
+TEST(WorkPaceTest, SlowWorkIsRepeatedLessOftenButAnOutageIsNotWork) {
+  WorkPace pace(1s);
+  const WorkPace::Time begin(1h);
+  const auto is_first_due_after = [&](std::chrono::seconds time) {
+    return pace.IsDue(begin + time) && !pace.IsDue(begin + time - 1ms);
+  };
+  EXPECT_TRUE(pace.IsDue(begin));
+  pace.OnDone(begin, begin + 10ms, /*has_retried=*/false);
+  EXPECT_TRUE(is_first_due_after(1s));
+  pace.OnDone(begin, begin + 2s, /*has_retried=*/false);
+  EXPECT_TRUE(is_first_due_after(10s));
+  pace.OnDone(begin, begin + 1h, /*has_retried=*/true);
+  EXPECT_TRUE(is_first_due_after(1h + 1s));
 }
 
 }  // namespace

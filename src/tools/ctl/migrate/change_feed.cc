@@ -73,19 +73,33 @@ Status ChangeFeed::Load(etcdserverpb::WatchResponse* response) {
   return Status::Ok();
 }
 
-StatusOr<std::vector<mvccpb::Event>> ChangeFeed::Take(std::chrono::milliseconds patience) {
+Status ChangeFeed::LoadSome() {
   constexpr off_t kTakenBytesMax = 4 << 20;
-  std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, patience, [this] { return taken_ < stored_ || !status_.ok(); });
-  if (taken_ == stored_) RAFTKV_RETURN_IF_ERROR(status_);
-  std::vector<mvccpb::Event> events;
   for (const off_t begin = taken_; taken_ < stored_ && taken_ - begin < kTakenBytesMax;) {
     etcdserverpb::WatchResponse response;
     RAFTKV_RETURN_IF_ERROR(Load(&response));
-    std::ranges::move(*response.mutable_events(), std::back_inserter(events));
+    std::ranges::move(*response.mutable_events(), std::back_inserter(loaded_));
   }
   if (taken_ == stored_ && stored_ > kTakenBytesMax && ftruncate(file_->fd(), 0) == 0) {
     taken_ = stored_ = 0;
+  }
+  return Status::Ok();
+}
+
+StatusOr<std::vector<mvccpb::Event>> ChangeFeed::Take(std::chrono::milliseconds patience,
+                                                      size_t revisions_max) {
+  std::unique_lock lock(mutex_);
+  if (loaded_.empty()) {
+    changed_.wait_for(lock, patience, [this] { return taken_ < stored_ || !status_.ok(); });
+    RAFTKV_RETURN_IF_ERROR(taken_ == stored_ ? status_ : LoadSome());
+  }
+  std::vector<mvccpb::Event> events;
+  for (size_t revisions = 0; revisions < revisions_max && !loaded_.empty(); ++revisions) {
+    const int64_t revision = loaded_.front().kv().mod_revision();
+    while (!loaded_.empty() && loaded_.front().kv().mod_revision() == revision) {
+      events.push_back(std::move(loaded_.front()));
+      loaded_.pop_front();
+    }
   }
   return events;
 }

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <condition_variable>
+#include <cstdint>
+#include <deque>
 #include <memory>
 #include <mutex>
 #include <thread>
@@ -22,18 +24,21 @@ class ChangeFeed {
   // Returns a few megabytes of the changes that have arrived, as whole revisions in order. Waits up
   // to `patience` if there are none. Returns an error if the watch can't go on; kOutOfRange if the
   // source has compacted what it needs.
-  StatusOr<std::vector<mvccpb::Event>> Take(std::chrono::milliseconds patience);
+  StatusOr<std::vector<mvccpb::Event>> Take(std::chrono::milliseconds patience,
+                                            size_t revisions_max = SIZE_MAX);
 
  private:
   void Follow(const ClientOptions& source, int64_t revision, const std::stop_token& stop);
-  // These two need the mutex.
+  // These three need the mutex.
   Status Store(const etcdserverpb::WatchResponse& response);
   Status Load(etcdserverpb::WatchResponse* response);
+  Status LoadSome();
 
   const std::string name_;  // "the source" or "the target"
   std::mutex mutex_;
   std::condition_variable_any changed_;
-  std::unique_ptr<NewFile> file_;  // for each response: its size, and its bytes
+  std::unique_ptr<NewFile> file_;     // for each response: its size, and its bytes
+  std::deque<mvccpb::Event> loaded_;  // read from the file, and not yet returned
   off_t taken_ = 0;
   off_t stored_ = 0;
   Status status_;

@@ -22,16 +22,8 @@ constexpr milliseconds kFeedPatience(100);
 constexpr int kIdleWaitsMax = 300;
 // Clients count as stopped if nothing changes for this long.
 constexpr milliseconds kQuietTime(500);
-
-// Runs `work` if it is due. Work that grows with the cluster takes at most a fifth of the time.
-Status RunPaced(steady_clock::time_point* next, seconds period,
-                const std::function<Status()>& work) {
-  const auto begin = steady_clock::now();
-  if (begin < *next) return Status::Ok();
-  RAFTKV_RETURN_IF_ERROR(work());
-  *next = begin + std::max<steady_clock::duration>(period, 5 * (steady_clock::now() - begin));
-  return Status::Ok();
-}
+// The way back needs a call for each revision. Leases, users and the comparison wait meanwhile.
+constexpr size_t kWayBackStepRevisions = 100;
 
 }  // namespace
 
@@ -58,6 +50,14 @@ bool Follower::IsDue(Time* next, milliseconds period) {
   return true;
 }
 
+Status Follower::RunPaced(WorkPace* pace, const std::function<Status()>& work) const {
+  const Time begin = steady_clock::now();
+  if (!pace->IsDue(begin)) return Status::Ok();
+  RAFTKV_RETURN_IF_ERROR(work());
+  pace->OnDone(begin, steady_clock::now(), /*has_retried=*/last_retry_ >= begin);
+  return Status::Ok();
+}
+
 // The comparison has its own client, which does not keep trying: a failed read may have been too large.
 LiveComparison::Reader Follower::ReaderOf(const Side& side, ClusterFacts TrialFacts::* cluster) {
   const auto own = std::make_shared<Side>(side.name(), side.options());
@@ -73,6 +73,7 @@ LiveComparison::Reader Follower::ReaderOf(const Side& side, ClusterFacts TrialFa
 }
 
 void Follower::WarnOfRetry(const Status& failure) {
+  last_retry_ = steady_clock::now();
   has_failed_since_ctrl_c_ = ctrl_c_.stop_requested();
   const std::string warning = "warning: " + failure.message() + "; trying again";
   if (std::exchange(last_warning_, warning) != warning) next_warning_ = {};
@@ -128,14 +129,15 @@ Status Follower::Step(milliseconds patience) {
     RAFTKV_RETURN_IF_ERROR(CheckCopy());
     RAFTKV_RETURN_IF_ERROR(CopyCompaction());
   }
-  RAFTKV_RETURN_IF_ERROR(RunPaced(&next_leases_, seconds(1), [this] { return UpdateLeases(); }));
+  RAFTKV_RETURN_IF_ERROR(RunPaced(&leases_pace_, [this] { return UpdateLeases(); }));
   RAFTKV_RETURN_IF_ERROR(
-      RunPaced(&next_accounts_, seconds(5), [this] { return UpdateAccounts(/*is_last=*/false); }));
+      RunPaced(&accounts_pace_, [this] { return UpdateAccounts(/*is_last=*/false); }));
   return UnlessTemporary(CompareSome());
 }
 
 Status Follower::CopyChanges(milliseconds patience) {
-  StatusOr<std::vector<mvccpb::Event>> events = feed_->Take(patience);
+  StatusOr<std::vector<mvccpb::Event>> events =
+      feed_->Take(patience, direction_ == Direction::kToSource ? kWayBackStepRevisions : SIZE_MAX);
   if (events.status().code() == Code::kOutOfRange) return RestartFeed();
   RAFTKV_RETURN_IF_ERROR(events.status());
   if (events->empty()) {

@@ -13,6 +13,7 @@
 #include "tools/ctl/migrate/live_comparison.h"
 #include "tools/ctl/migrate/migration.h"
 #include "tools/ctl/migrate/trial_monitor.h"
+#include "tools/ctl/migrate/work_pace.h"
 #include "tools/support/stop_on_signal.h"
 
 namespace raftkv::tools::ctl {
@@ -68,6 +69,7 @@ class Follower {
   using Time = std::chrono::steady_clock::time_point;
 
   static bool IsDue(Time* next, std::chrono::milliseconds period);
+  Status RunPaced(WorkPace* pace, const std::function<Status()>& work) const;
   LiveComparison::Reader ReaderOf(const Side& side, ClusterFacts TrialFacts::* cluster);
   void WarnOfRetry(const Status& failure);
   Status Step(std::chrono::milliseconds patience);
@@ -90,9 +92,10 @@ class Follower {
   int64_t compacted_ = 1;  // the copy is compacted at least up to here
   int64_t printed_ = 0;
   int idle_waits_ = 0;  // for changes that the original is known to have
+  WorkPace leases_pace_{std::chrono::seconds(1)};
+  WorkPace accounts_pace_{std::chrono::seconds(5)};
+  Time last_retry_;
   Time next_check_;
-  Time next_leases_;
-  Time next_accounts_;
   Time next_changed_keys_;
   Time next_page_;
   Time next_position_;
