@@ -7,7 +7,8 @@ import time
 
 import pytest
 from harness.auth import DENIED, PASSWORD, ROOT_PASSWORD, Auth, enable, log_in, log_in_root, outcome
-from harness.client import op_delete, op_put
+from harness.certificates import Authority
+from harness.client import Client, attempt, op_delete, op_put
 from harness.etcd_files import (History, answers, assert_answers, etcdctl, events_after, restore_with_etcdctl, rows_of,
                                 stop_etcd)
 from harness.lease import Leases
@@ -77,9 +78,12 @@ def test_revisions_beyond_etcds_limits_stay_whole(etcd, make_cluster):
     ours.client.txn(success=[op_delete(b"1", b"\0"), op_put(b"1001", b"twice in one revision")])
     ours.client.txn(success=[op_put(b"0005", b"and the other way round"), op_delete(b"0003", b"\0")])
     tool.ctrl_c().ends_with(0)
-    # prev_kv is not stored, and each server has its own rule for a key that a revision changes twice.
-    copied, made = ([event[:2] for event in events_after(node.client, 1, 8)] for node in (etcd, ours))
-    assert copied == made
+    copied, made = (events_after(node.client, 1, 8) for node in (etcd, ours))
+    assert [event[:2] for event in copied] == [event[:2] for event in made]
+    # prev_kv differs only for the key that was put and then deleted (docs/use/differences-from-etcd.md).
+    put, deletion = (event for event in made if event[1][0] == b"0005")
+    assert [event for event, copy in zip(made, copied) if event != copy] == [deletion]
+    assert deletion[2] == put[1]
     assert revision_of(etcd.client) == 8 and not Leases(etcd.client).ids()
 
 
@@ -95,6 +99,42 @@ def test_it_waits_and_warns_while_etcd_refuses_a_write(etcd, ours):
     etcd.start().wait_ready()
     tool.expect("not switching: a call has failed").expect(WAY_BACK).expect("equal at revision 2").ctrl_c().ends_with(0)
     assert rows_of(etcd.client) == rows_of(ours.client)
+
+
+def test_leases_are_copied_before_the_end_of_a_backlog(etcd, ours):
+    stop_etcd(etcd)
+    etcd.start(max_request_bytes=10_000).wait_ready()
+    tool = switch(etcd, ours).kill()
+    for _ in range(200):
+        ours.client.put(b"small", b"")
+    ours.client.put(b"never fits", bytes(20_000))
+    lease = Leases(ours.client).grant(900).ID
+    tool.start().expect("--max-request-bytes")
+    assert lease in Leases(etcd.client).ids()
+
+
+def test_the_largest_values_go_there_and_back_over_mutual_tls(make_cluster, tmp_path):
+    old, new = make_cluster(1, etcd=OLD_ETCD), make_cluster(1)
+    flags, clients = [], []
+    for side, cluster in (("from", old), ("to", new)):
+        (node,), authority = cluster.nodes, Authority(tmp_path / side, side)
+        own = authority.issue("client")
+        node.serve_https(authority.issue("server"), trusted_ca_file=authority.cert, client_cert_auth="true")
+        node.start()
+        flags += [f"--{side}-cacert={authority.cert}", f"--{side}-cert={own.cert}", f"--{side}-key={own.key}"]
+        clients.append(Client(node.address, timeout_s=30, credentials=authority.credentials(own)))
+    rng = random.Random(1)
+    with clients[0] as etcd, clients[1] as ours:
+        wait_until(lambda: attempt(revision_of, etcd) and attempt(revision_of, ours), "both serve", 30)
+        tool = Migration(old, new, "--read-only", "--way-back", *flags).start()
+        for client, invitation in ((etcd, FOLLOWING), (ours, WAY_BACK)):
+            tool.expect(invitation)
+            for number in range(4):
+                client.put(b"%d" % number, rng.randbytes((1536 << 10) - 200), lease=Leases(client).grant(900).ID)
+            tool.ctrl_c()
+        tool.ends_with(0)
+        assert revision_of(etcd) == 9
+        assert_answers(etcd, answers(ours))
 
 
 def test_a_stray_write_with_the_expected_key_and_revision_is_found(etcd, ours):
