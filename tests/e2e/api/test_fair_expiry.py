@@ -52,4 +52,5 @@ def test_a_lease_does_not_wait_behind_a_crowd_with_the_same_address_ttl_and_dead
         watch.create(b"leased/", b"leased0", start_revision=revision, filters=[NOPUT])
         ended = [event.kv.key for event in watch.events(_CONNECTIONS * _LEASES_EACH + 1)]
     # Only the first lease of each connection may go before it, and one other lease for every seven of those.
-    assert ended.index(b"leased/quiet") <= _CONNECTIONS + _CONNECTIONS // 7
+    connections_ahead = [key.split(b"/")[2] for key in ended[:ended.index(b"leased/quiet")]]
+    assert len(connections_ahead) - len(set(connections_ahead)) <= _CONNECTIONS // 7
