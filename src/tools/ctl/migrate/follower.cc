@@ -22,7 +22,8 @@ constexpr milliseconds kFeedPatience(100);
 constexpr int kIdleWaitsMax = 300;
 // Clients count as stopped if nothing changes for this long.
 constexpr milliseconds kQuietTime(500);
-// The way back needs a call for each revision. Leases, users and the comparison wait meanwhile.
+// The way back needs a call for each revision. Leases, users and the comparison wait meanwhile,
+// so one step writes at most this many.
 constexpr size_t kWayBackStepRevisions = 100;
 
 }  // namespace
@@ -123,6 +124,12 @@ Status Follower::FollowUntilSwitch(StopOnSignal* signals, const std::string& inv
 }
 
 Status Follower::Step(milliseconds patience) {
+  RAFTKV_RETURN_IF_ERROR(CopySome(patience));
+  return UnlessTemporary(CompareSome());
+}
+
+// Copies the next changes, and the compactions, leases and users if they are due.
+Status Follower::CopySome(milliseconds patience) {
   RAFTKV_RETURN_IF_ERROR(CopyChanges(patience));
   if (IsDue(&next_check_, seconds(1))) {
     RAFTKV_RETURN_IF_ERROR(CheckOriginal());
@@ -130,9 +137,7 @@ Status Follower::Step(milliseconds patience) {
     RAFTKV_RETURN_IF_ERROR(CopyCompaction());
   }
   RAFTKV_RETURN_IF_ERROR(RunPaced(&leases_pace_, [this] { return UpdateLeases(); }));
-  RAFTKV_RETURN_IF_ERROR(
-      RunPaced(&accounts_pace_, [this] { return UpdateAccounts(/*is_last=*/false); }));
-  return UnlessTemporary(CompareSome());
+  return RunPaced(&accounts_pace_, [this] { return UpdateAccounts(/*is_last=*/false); });
 }
 
 Status Follower::CopyChanges(milliseconds patience) {
@@ -216,6 +221,9 @@ Status Follower::CopyCompaction() {
     RAFTKV_ASSIGN_OR_RETURN(const bool is_gone, original_->IsCompacted(middle));
     (is_gone ? gone : kept) = middle;
   }
+  // A copy that has yet to reach the original's compaction would otherwise be compacted every second.
+  const bool is_partial = kept == copied() && copied() < newest_;
+  if (is_partial && !IsDue(&next_partial_compaction_, std::chrono::minutes(1))) return Status::Ok();
   compacted_ = kept;
   return copy_->Compact(kept);
 }
@@ -243,7 +251,13 @@ Status Follower::CompareSome() {
 // Returns OK if the comparison failed to read, and the next step should try again.
 Status Follower::UnlessTemporary(const Status& status) {
   if (status.code() != Code::kUnavailable) return status;
-  if (status.reason() == Reason::kCompacted) return CatchUp();
+  if (status.reason() == Reason::kCompacted) {
+    // The original no longer has the copy's revision, so nothing can be compared for now.
+    RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+    for (const int64_t goal = newest_; copied() < goal;)
+      RAFTKV_RETURN_IF_ERROR(CopySome(kFeedPatience));
+    return Status::Ok();
+  }
   if (!comparison_.has_failed_twice()) return Status::Ok();
   if (!options_.is_trial) return status;
   WarnOfRetry(status);

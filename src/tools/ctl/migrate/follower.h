@@ -73,6 +73,7 @@ class Follower {
   LiveComparison::Reader ReaderOf(const Side& side, ClusterFacts TrialFacts::* cluster);
   void WarnOfRetry(const Status& failure);
   Status Step(std::chrono::milliseconds patience);
+  Status CopySome(std::chrono::milliseconds patience);
   Status CopyChanges(std::chrono::milliseconds patience);
   Status CopyCompaction();
   Status CompareSome();
@@ -96,6 +97,7 @@ class Follower {
   WorkPace accounts_pace_{std::chrono::seconds(5)};
   Time last_retry_;
   Time next_check_;
+  Time next_partial_compaction_;
   Time next_changed_keys_;
   Time next_page_;
   Time next_position_;

@@ -138,7 +138,11 @@ class WayBack : public Follower {
   Status Write(std::vector<mvccpb::Event> events) override {
     RAFTKV_RETURN_IF_ERROR(HoldLock());
     RAFTKV_RETURN_IF_ERROR(CheckCopy());
-    leases_.Recheck();
+    // A lease that is looked up now holds for all revisions so far, so a backlog needs one lookup.
+    if (!events.empty() && events.back().kv().mod_revision() > leases_checked_to_) {
+      leases_.Recheck();
+      leases_checked_to_ = newest();
+    }
     for (EventSpan rest = events; !rest.empty(); ++copied_) {
       const EventSpan revision = TakeRevision(&rest);
       RAFTKV_ASSIGN_OR_RETURN(const bool is_new, writer_.WriteExactly(revision));
@@ -195,6 +199,7 @@ class WayBack : public Follower {
   TxnWriter writer_;
   uint64_t cluster_ = 0;  // the target's id
   int64_t copied_ = 0;
+  int64_t leases_checked_to_ = 0;
   bool needs_marker_ = true;
   std::optional<std::pair<bool, uint64_t>> auth_state_;  // the target's, when it was last copied
   std::string account_warnings_;
