@@ -21,9 +21,9 @@ class ChangeFeed {
   // Watches the changes after `revision`, until this object is destroyed.
   ChangeFeed(const Side& source, int64_t revision, const std::string& scratch_dir);
 
-  // Returns the changes that have arrived, as whole revisions in order: at most `revisions_max`, and
-  // a few megabytes. Waits up to `patience` if there are none. Returns an error if the watch can't go
-  // on; kOutOfRange if the source has compacted what it needs.
+  // Returns the changes that have arrived, as whole revisions in order. Stops after `revisions_max`
+  // revisions or a few megabytes. Waits up to `patience` if there are none. Returns an error if the
+  // watch can't go on; kOutOfRange if the source has compacted what it needs.
   StatusOr<std::vector<mvccpb::Event>> Take(std::chrono::milliseconds patience,
                                             size_t revisions_max = SIZE_MAX);
 

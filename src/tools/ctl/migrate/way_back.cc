@@ -138,7 +138,7 @@ class WayBack : public Follower {
   Status Write(std::vector<mvccpb::Event> events) override {
     RAFTKV_RETURN_IF_ERROR(HoldLock());
     RAFTKV_RETURN_IF_ERROR(CheckCopy());
-    // A lease that is looked up now holds for all revisions so far, so a backlog needs one lookup.
+    // A lease's TTL is read again only for revisions that may be newer than the last read.
     if (!events.empty() && events.back().kv().mod_revision() > leases_checked_to_) {
       leases_.Recheck();
       leases_checked_to_ = newest();

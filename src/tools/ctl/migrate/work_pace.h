@@ -15,7 +15,7 @@ class WorkPace {
 
   bool IsDue(Time now) const { return now >= next_; }
 
-  // A run that `has_retried` a call has waited out an outage, so its length says nothing of its cost.
+  // Schedules the next run. If this one retried a call, its duration includes an outage and is ignored.
   void OnDone(Time begin, Time end, bool has_retried) {
     next_ = has_retried ? end + period_ : begin + std::max(period_, 5 * (end - begin));
   }
