@@ -4,6 +4,7 @@ The nodes are the end-to-end tests' (tests/e2e/harness): processes with their da
 directory, ended by their own id. They run with raftkvd's defaults.
 """
 
+import contextlib
 import datetime
 import os
 import pathlib
@@ -53,6 +54,16 @@ def wait_for_peak_memory(process: subprocess.Popen) -> int:
         peak_kib = int(status[status.index("VmHWM:") + 1]) if "VmHWM:" in status else peak_kib
         time.sleep(0.005)
     return peak_kib << 10
+
+
+def thread_times(pid: int) -> dict[str, float]:
+    """Returns the microseconds of CPU that each thread has used, by "NAME ID"."""
+    times = {}
+    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(OSError):  # it has just ended
+            name = (task / "comm").read_text().strip()
+            times[f"{name} {task.name}"] = int((task / "schedstat").read_text().split()[0]) / 1000
+    return times
 
 
 def directory_bytes(node):

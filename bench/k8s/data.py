@@ -49,7 +49,7 @@ class Resource:
     def value(self, generator: random.Random) -> bytes:
         size = generator.randint(*self.value_bytes)
         begin = generator.randrange(_TEXT_BYTES - size)
-        return _text()[begin:begin + size]
+        return value_text()[begin:begin + size]
 
     def span(self, first: int, end: int) -> Span:
         return Span(self.key(first), self.key(end), min(end, self.count) - first)
@@ -76,7 +76,7 @@ class Objects:
 
 
 @functools.cache
-def _text() -> bytes:
+def value_text() -> bytes:
     """Values are cut from this text. Like real objects, it mixes recurring field names with unique ids."""
     generator = random.Random(_SEED)
     fields = ['"f:%s":{"%s":{"%s":"' % tuple(generator.sample(_WORDS, 3)) for _ in range(40)]

@@ -251,9 +251,9 @@ class Cluster:
     """Nodes n1..nN that know each other. Use as a context manager, or call close()."""
 
     def __init__(self, size=3, heartbeat_ms=50, election_ms=500, proxied=False, etcd=ETCD,
-                 **extra_flags):
+                 binary=None, **extra_flags):
         self.etcd = etcd  # the program to run in place of raftkvd, or None
-        self.binary = etcd or BIN_DIR / "raftkvd"
+        self.binary = etcd or binary or BIN_DIR / "raftkvd"
         if not os.access(self.binary, os.X_OK):
             raise RuntimeError(f"{self.binary} is missing; build it or set RAFTKV_BIN_DIR")
         self.heartbeat_ms = heartbeat_ms
