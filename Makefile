@@ -180,7 +180,7 @@ sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 bench: ## Install etcd's server (not started) to measure against, and build
 	@scripts/install-deps --bench
 	@scripts/fetch-etcd || echo "raftkv: the benchmarks will use the etcd on PATH"
-	@scripts/build fast raftkvd raftkvctl raftkv-bench raftkv-watch-bench ceiling time_locks
+	@scripts/build fast raftkvd raftkvctl raftkv-bench raftkv-watch-bench raftkv-mix ceiling time_locks
 
 .PHONY: bench-page
 bench-page: ## Measure beside etcd for half an hour, and write docs/reference/benchmarks.md; needs an idle machine

@@ -23,6 +23,13 @@ set_target_properties(raftkv-watch-bench PROPERTIES
 target_compile_options(ceiling PRIVATE ${RAFTKV_TOOL_CODE})
 target_compile_options(raftkv-watch-bench PRIVATE ${RAFTKV_TOOL_CODE})
 
+# The load generator of bench/day. Not installed. tests/bench tests the parts that do no I/O.
+raftkv_library(raftkv_mix_parts SOURCES mix/ledger.cc mix/meter.cc mix/objects.cc DEPENDS raftkv_bench_parts)
+raftkv_binary(raftkv-mix
+  SOURCES mix/balancer.cc mix/control_plane.cc mix/main.cc mix/responses.cc mix/traffic.cc mix/watch.cc
+  DEPENDS raftkv_mix_parts raftkv_allocator)
+target_compile_options(raftkv-mix PRIVATE ${RAFTKV_TOOL_CODE})
+
 # For bench/cores. Sanitizers replace the same functions.
 if(NOT RAFTKV_SANITIZE)
   add_library(time_locks SHARED time_locks.cc)

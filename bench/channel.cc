@@ -70,8 +70,12 @@ void Channel::Close(const std::string& reason) {
   }
 }
 
+bool Channel::BeginStream(rpc::Stream* stream, std::string_view path) {
+  return is_connected_ && connection_->Call(stream, path, host_, options_.metadata);
+}
+
 void Channel::Begin(UnaryCall* call) {
-  if (is_connected_ && connection_->Call(call, call->path(), host_, options_.metadata)) {
+  if (BeginStream(call, call->path())) {
     call->SendRequest();
   } else {
     waiting_.push_back(call);

@@ -39,6 +39,8 @@ class Channel final : public rpc::EventLoop::Socket {
 
   // Sends a call, or queues it until there is a connection. Never ends the call before returning.
   void Begin(UnaryCall* call);
+  // Begins a streaming call. Returns false if no connection takes it now.
+  bool BeginStream(rpc::Stream* stream, std::string_view path);
   // Ends a call that was begun, without telling its caller.
   void Cancel(std::unique_ptr<UnaryCall> call);
 

@@ -23,5 +23,6 @@ endif()
 raftkv_pytest(bench_page test_page.py 120)
 
 raftkv_test(bench_test
-  SOURCES channel_test.cc generators_test.cc histogram_test.cc options_test.cc output_test.cc schedule_test.cc
-  DEPENDS raftkv_bench_parts)
+  SOURCES channel_test.cc generators_test.cc histogram_test.cc mix_test.cc options_test.cc output_test.cc
+          schedule_test.cc
+  DEPENDS raftkv_mix_parts)
