@@ -1,4 +1,4 @@
-"""Plain SVG bar charts, as text: nothing to install, and small enough to commit."""
+"""Plain SVG charts, as text: nothing to install, and small enough to commit."""
 
 import html
 import math
@@ -10,6 +10,7 @@ BAR_HEIGHT = 14
 GAP_HEIGHT = 10
 TITLE_HEIGHT = 34
 COLOURS = ("#1f6feb", "#9aa4b2")
+LINE_COLOURS = ("#1f6feb", "#d1242f", "#1a7f37", "#bf8700", "#8250df")
 STYLE = ("text{font:12px sans-serif;fill:#24292f}.t{font-size:14px;font-weight:bold}"
          ".v{font-size:11px}.g{stroke:#d0d7de}.one{stroke:#24292f}.want{stroke:#d1242f;stroke-width:2}")
 
@@ -99,6 +100,47 @@ def noted_bars(title: str, names: list[str], rows: list[tuple[str, list[float], 
             y += BAR_HEIGHT
         y += GAP_HEIGHT
     return _with_legend(title, names, y - GAP_HEIGHT, parts)
+
+
+def over_time(title: str, lines: dict[str, list[tuple[float, float]]], marks: list[tuple[float, str]],
+              logarithmic: bool = False) -> str:
+    """Draws lines of (second, value), and a vertical line for each mark of (second, label); dotted without a label."""
+    left, right, top, bottom = 60, LABEL_WIDTH + PLOT_WIDTH + VALUE_WIDTH - 20, TITLE_HEIGHT + 42, 320
+    lines = {name: [(second, math.log10(value) if logarithmic else value) for second, value in line if value > 0]
+             for name, line in lines.items()}
+    seconds, values = zip(*([point for line in lines.values() for point in line] or [(1, 1)]))
+    end = max(1, *seconds, *(second for second, _ in marks))
+    levels = range(math.floor(min(values)), math.floor(max(values)) + 2) if logarithmic else _ticks(max(values))
+
+    def x(second: float) -> float:
+        return left + (right - left) * second / end
+
+    def y(value: float) -> float:
+        return bottom - (bottom - top) * (value - levels[0]) / (levels[-1] - levels[0])
+
+    parts = [_text(x(second), bottom + 16, f"{second:g} s", "v", "middle") for second in _ticks(end)[:-1]]
+    for level in levels:
+        parts.append(f'<path d="M{left} {y(level):.1f}H{right}" class="g"/>')
+        parts.append(_text(left - 6, y(level) + 4, f"{10.0 ** level if logarithmic else level:,g}", "v", "end"))
+    parts += [f'<path d="M{x(second):.1f} {top}V{bottom}" stroke="{COLOURS[1]}" stroke-dasharray="2 3"/>'
+              for second, label in marks if not label]
+    for i, (second, label) in enumerate(mark for mark in marks if mark[1]):
+        height = TITLE_HEIGHT + i % 3 * 13  # so that the labels of close marks don't overlap
+        shift, anchor = (3, "start") if second < 0.88 * end else (-3, "end")
+        parts += [_line(x(second), height, bottom, "one"), _text(x(second) + shift, height + 9, label, "v", anchor)]
+    for i, ((name, line), colour) in enumerate(zip(lines.items(), LINE_COLOURS)):
+        points = " ".join(f"{x(second):.1f},{y(value):.0f}" for second, value in line)
+        parts.append(f'<polyline points="{points}" fill="none" stroke="{colour}"/>')
+        parts.append(f'<rect x="{left + i * 150}" y="{bottom + 28}" width="10" height="10" fill="{colour}"/>')
+        parts.append(_text(left + i * 150 + 15, bottom + 37, name, "v"))
+    return _document(title, bottom + 48, parts)
+
+
+def _ticks(largest: float) -> list[float]:
+    """Returns a few round numbers from 0 on. Only the last is above `largest`."""
+    power = 10 ** math.floor(math.log10(largest / 8))
+    step = next(power * factor for factor in (1, 2, 5, 10) if power * factor >= largest / 8)
+    return [i * step for i in range(int(largest / step) + 2)]
 
 
 def _with_legend(title, names, bottom, parts):

@@ -341,6 +341,17 @@ def test_kubernetes_measures_every_row_and_removes_its_data(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
+def test_day_goes_through_every_phase_and_removes_its_data(tmp_path):
+    out = script("day", "--scale=0.002", "--alone", "--only=day", "--seconds=3", "--dir", tmp_path,
+                 "--out", tmp_path / "out")
+    assert "300 pods" in out and "| lost writes or events | none |" in out, out
+    run_ = json.loads((tmp_path / "out/day.json").read_text())["runs"]["raftkv"]
+    assert list(run_["phases"]) == ["quiet", "API server restarts", "leader killed", "member replaced"]
+    assert run_["day"]["writes"]["count"] > 0 and run_["day"]["events"]["count"] > 0 and run_["compactions"]
+    assert {"latency.svg", "memory.svg", "disk.svg", "n4.log"} <= set(os.listdir(tmp_path / "out/raftkv"))
+    assert os.listdir(tmp_path) == ["out"]
+
+
 def test_large_measures_every_part_and_removes_its_data(tmp_path):
     out = script("large", "--keys=1000", "--only", "transfers", "writes", "restart", "--dir", tmp_path)
     figures = dict(line[2:-2].split(" | ") for line in out.splitlines() if line[:2] == "| " and line != "| | |")
