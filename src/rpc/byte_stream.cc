@@ -104,9 +104,14 @@ class TlsStream final : public ByteStream {
     while (size - total >= kReadBytesMin) {
       size_t read = 0;
       const bool was_open = is_open();
-      ERR_clear_error();
+      // Without reading ahead, a short message takes three system calls. OpenSSL reads little more than
+      // the size of one record, so with this much room no whole record stays where poll can't see it.
+      const bool reads_ahead = was_open && size - total >= 3 * kReadBytesMin;
+      SSL_set_read_ahead(ssl_.get(), reads_ahead ? 1 : 0);
+      ForgetErrors();
       const int result = SSL_read_ex(ssl_.get(), buffer + total, size - total, &read);
       total += read;
+      if (result == 1 && reads_ahead && SSL_has_pending(ssl_.get()) == 0) break;
       if (result == 1) continue;
       if (WaitFor(result, &to_read_) || total > 0) break;
       if (was_open || SSL_get_error(ssl_.get(), result) != SSL_ERROR_SSL) return std::nullopt;
@@ -119,7 +124,7 @@ class TlsStream final : public ByteStream {
   std::optional<size_t> Write(std::string_view bytes) override {
     to_write_ = POLLOUT;
     size_t written = 0;
-    ERR_clear_error();
+    ForgetErrors();
     const int result = SSL_write_ex(ssl_.get(), bytes.data(), bytes.size(), &written);
     if (result == 1) return written;
     if (WaitFor(result, &to_write_)) return 0;
@@ -137,6 +142,11 @@ class TlsStream final : public ByteStream {
   short EventsToWrite() const override { return to_write_; }
 
  private:
+  // Clearing goes through the whole queue of errors, even if it is empty.
+  static void ForgetErrors() {
+    if (ERR_peek_error() != 0) ERR_clear_error();
+  }
+
   // Ends a connection whose handshake has failed. OpenSSL has sent the client the reason. The
   // socket stays open for reading, because closing it with unread bytes would reset the
   // connection, and the client might not see the reason.

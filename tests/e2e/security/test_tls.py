@@ -332,3 +332,30 @@ def test_silent_connections_hold_up_nobody(start, ca):
                lambda: f"all are closed; {len(closed.poll(0))} are", 15)
     for connection in silent:
         connection.close()
+
+
+def test_a_burst_of_records_is_read_to_its_end_whatever_its_size(start, ca):
+    """The node reads ahead. A record that stays in OpenSSL's buffer would wake nobody."""
+    node = start(ca.issue("server"))
+    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    tls = client_context(ca, None, HTTPS).wrap_bio(incoming, outgoing, server_hostname="127.0.0.1")
+    with socket.create_connection(("127.0.0.1", node.client_port), timeout=30) as plain:
+        def exchange(step):
+            while True:
+                try:
+                    return step()
+                except ssl.SSLWantReadError:
+                    plain.sendall(outgoing.read())
+                    assert incoming.write(plain.recv(65536)), "the node has closed the connection"
+
+        exchange(tls.do_handshake)
+        for record_bytes in (100, 3000, 16384):
+            for size in range(1000, 110_000, 4000):
+                request = (b"POST /v3/kv/range HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n\r\n" % size
+                           + b'{"key": "YQ=="}'.rjust(size))
+                for begin in range(0, len(request), record_bytes):
+                    tls.write(request[begin:begin + record_bytes])
+                response = b""
+                while b"}" not in response:
+                    response += exchange(lambda: tls.read(65536))
+                assert response.startswith(b"HTTP/1.1 200"), (record_bytes, size, response)
