@@ -2,6 +2,7 @@
 
 import pathlib
 import shutil
+import subprocess
 from collections.abc import Callable
 from typing import Any
 
@@ -9,6 +10,7 @@ import nodes as lab
 from harness.certificates import Authority
 from harness.client import RpcFailed
 from harness.cluster import Cluster, Node
+from harness.ports import free_port
 from harness.wait import wait_until
 from k8s import Failure
 
@@ -51,7 +53,12 @@ class Members:
             listen_peer_urls=_peer_url(node), initial_advertise_peer_urls=_peer_url(node),
             initial_cluster=",".join(f"{peer.name}={_peer_url(peer)}" for peer in self.cluster.nodes))
         if self.cluster.etcd:
-            node.start(quota_backend_bytes=_ETCD_QUOTA_BYTES, enable_v2=None)  # Newer versions lack that flag.
+            # If HTTP shares the port, etcd serves gRPC over TLS in a slower way, which it advises against.
+            usage = subprocess.run([self.cluster.etcd, "--help"], capture_output=True, check=False)
+            has_own_port = b"--listen-client-http-urls" in usage.stdout + usage.stderr
+            node.start(quota_backend_bytes=_ETCD_QUOTA_BYTES,
+                       listen_client_http_urls=f"https://127.0.0.1:{free_port()}" if has_own_port else None,
+                       enable_v2=None)  # Newer versions lack that flag.
         else:
             node.start(backup_to=self.backup_dir)
         self._up.add(node)

@@ -18,6 +18,7 @@ _EVENT_TTL = 1 / 10
 _COMPACTION_INTERVAL = 1 / 8
 _LEADER_DOWN = 1 / 60
 _SETTLING_MAX = 1 / 2
+_BACKUP_AGE_MAX_S = 60  # A shorter day says nothing about the work in the background.
 _IDLE_CPU = 0.2  # of one processor, for all members
 
 
@@ -31,6 +32,7 @@ class Run:
     def __init__(self, name: str, members: Members, options: argparse.Namespace, result: Json) -> None:
         self._members, self._options, self._result = members, options, result
         self._timeline = Timeline(name, members, result)
+        self._killed: Node | None = None
         settings = {"ca": str(members.authority.cert), "cert": str(members.certificate.cert),
                     "key": str(members.certificate.key), "text": value_text().decode(),
                     "shapes": sizes.shapes(options.scale, options.value_bytes),
@@ -50,15 +52,12 @@ class Run:
         self._generator.do("load")
         self._result["load_s"] = self._timeline.now() - begin
         # No real cluster has the merges and backups of such a load still to do.
-        for _ in range(int(self._options.seconds * _SETTLING_MAX / 2)):
-            timers = [usage.CpuTimer(node.process.pid) for node in nodes]
-            self._wait(2)
-            if sum(timer.total() for timer in timers) < 2e6 * _IDLE_CPU:
-                break
+        self._generator.do("compact")
+        self._settle(self._options.seconds * _SETTLING_MAX)
 
     def find_rate(self) -> None:
         self._timeline.mark("search")
-        self._result["highest_rate"] = search.highest_rate(self._step)
+        self._result["highest_rate"] = search.highest_rate(self._step, lambda rate: self._step(rate, is_long=True))
 
     def day(self, rate: int) -> None:
         seconds = self._options.seconds
@@ -86,18 +85,42 @@ class Run:
         self._generator.do("verify")
         self._timeline.note_problems(self._generator.do("take_phase")["problems"])
         self._result["checked"] = True
+        if "day" in self._result and self._options.seconds >= _BACKUP_AGE_MAX_S:
+            self._check_background_work()
 
-    def _step(self, rate: int) -> Json:
+    def _settle(self, seconds_max: float) -> None:
+        for _ in range(int(seconds_max)):
+            timers = [usage.CpuTimer(node.process.pid) for node in self._members.cluster.nodes]
+            self._wait(1)
+            if sum(timer.total() for timer in timers) < 1e6 * _IDLE_CPU:
+                return
+
+    def _check_background_work(self) -> None:
+        """A server must not look fast because it has left work undone."""
+        day = self._result["day"]
+        if not day["expired"]:
+            raise Failure("no event has expired during the day")
+        if not any(day["begin"] < compaction["at"] for compaction in self._result["compactions"]):
+            raise Failure("no compaction has succeeded during the day")
+        age = self._result["backup_age_s"]
+        if not self._members.cluster.etcd and not (age is not None and 0 <= age < _BACKUP_AGE_MAX_S):
+            raise Failure(f"the continuous backup has not kept up; its age in seconds: {age}")
+
+    def _step(self, rate: int, is_long: bool = False) -> Json:
+        """A long step is one period of the day: it begins with a compaction, and lasts until the next is due."""
+        seconds = self._options.seconds * _COMPACTION_INTERVAL if is_long else self._options.step_seconds
+        self._settle(2 * self._options.step_seconds)
         timers = self._cpu_timers()
-        end = self._generator.do("take_phase")["at"] + self._options.step_seconds
+        end = self._generator.do("take_phase")["at"] + seconds
         self._generator.do("set_rate", rate=rate)
-        self._generator.do("compact")
+        if is_long:
+            self._generator.do("compact")
         self._wait(end - self._timeline.now())
         self._generator.do("drain")
         step = self._generator.do("take_phase")
-        step |= {"rate": rate, "cpu_us_per_write": _per_write(timers, step["writes"]["count"])}
+        step |= {"rate": rate, "seconds": seconds, "cpu_us_per_write": _per_write(timers, step["writes"]["count"])}
         self._result["steps"].append(step)
-        self._timeline.say(f"{rate:,} writes/s {'holds' if search.holds(step) else 'fails'}: "
+        self._timeline.say(f"{rate:,} writes/s {'holds' if search.holds(step) else 'fails'} for {seconds:g} s: "
                            f"p50 {step['writes']['p50_ms']:,.1f}, p99 {step['writes']['p99_ms']:,.1f}, "
                            f"p99 of events {step['events']['p99_ms']:,.1f} ms")
         return step
@@ -117,7 +140,7 @@ class Run:
         self._timeline.mark("API server ready")
 
     def _kill_leader(self) -> None:
-        leader = self._members.leader_first()[0]
+        leader = self._killed = self._members.leader_first()[0]
         self._members.kill(leader)
         self._wait(self._options.seconds * _LEADER_DOWN)
         self._members.start(leader)
@@ -126,7 +149,9 @@ class Run:
         self._timeline.mark(f"{leader} caught up")
 
     def _replace_member(self) -> None:
-        *staying, old = self._members.leader_first()
+        # The member that was killed stays, so that the final check reads its data.
+        old = next(node for node in self._members.leader_first()[1:] if node is not self._killed)
+        staying = self._members.cluster.others(old)
         self._use(staying)
         self._members.remove(old)
         new = self._members.add_learner("n4")

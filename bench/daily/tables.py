@@ -59,6 +59,7 @@ def _day_rows(run: Json, day: Json) -> Rows:
         yield title, f"{day[kind]['max_ms']:,.0f} ms {_when(run, day[kind])}"
     yield "load generator's CPU for a write", f"{run['cpu_us_per_write']['generator']['all threads']:,.0f} us"
     yield "peak RSS of a member in the day", _peak(in_day(run["seconds"]), "peak_rss_mib")
+    yield "the same without mapped files, sampled each second", _peak(in_day(run["seconds"]), "anonymous_mib")
 
 
 def _phase_rows(name: str, phase: Json) -> Rows:

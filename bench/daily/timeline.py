@@ -31,6 +31,7 @@ class Timeline:
         self.note_problems(second.pop("problems"))
         second["rss_mib"] = usage.memory_mib(nodes, "VmRSS")
         second["peak_rss_mib"] = usage.memory_mib(nodes, "VmHWM")
+        second["anonymous_mib"] = usage.memory_mib(nodes, "RssAnon")
         if len(seconds) % _DISK_EVERY_S == 0:
             folders = [*(node.data_dir for node in nodes), self._members.backup_dir]
             second["disk_mib"] = {folder.name: usage.disk_mib(folder) for folder in folders if folder.exists()}

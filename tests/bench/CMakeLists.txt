@@ -21,6 +21,7 @@ if(NOT RAFTKV_SANITIZE)
 endif()
 
 raftkv_pytest(bench_page test_page.py 120)
+raftkv_pytest(bench_rate_search test_rate_search.py 60)
 
 raftkv_test(bench_test
   SOURCES channel_test.cc generators_test.cc histogram_test.cc mix_test.cc options_test.cc output_test.cc
