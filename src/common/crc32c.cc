@@ -39,6 +39,9 @@ bool HasCrcInstruction() { return __builtin_cpu_supports("sse4.2"); }
 RAFTKV_CRC_TARGET uint64_t CrcWord(uint64_t state, uint64_t word) {
   return _mm_crc32_u64(state, word);
 }
+RAFTKV_CRC_TARGET uint32_t CrcHalfWord(uint32_t state, uint32_t half) {
+  return _mm_crc32_u32(state, half);
+}
 RAFTKV_CRC_TARGET uint32_t CrcByte(uint32_t state, uint8_t byte) {
   return _mm_crc32_u8(state, byte);
 }
@@ -46,6 +49,9 @@ RAFTKV_CRC_TARGET uint32_t CrcByte(uint32_t state, uint8_t byte) {
 bool HasCrcInstruction() { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
 RAFTKV_CRC_TARGET uint64_t CrcWord(uint64_t state, uint64_t word) {
   return __crc32cd(static_cast<uint32_t>(state), word);
+}
+RAFTKV_CRC_TARGET uint32_t CrcHalfWord(uint32_t state, uint32_t half) {
+  return __crc32cw(state, half);
 }
 RAFTKV_CRC_TARGET uint32_t CrcByte(uint32_t state, uint8_t byte) { return __crc32cb(state, byte); }
 #endif
@@ -95,6 +101,12 @@ RAFTKV_CRC_TARGET uint32_t ExtendInHardware(uint32_t state, const char* p, size_
   }
   for (; n >= 8; p += 8, n -= 8) wide = CrcWord(wide, WordAt(p));
   state = static_cast<uint32_t>(wide);
+  if (uint32_t half = 0; n >= sizeof(half)) {
+    std::memcpy(&half, p, sizeof(half));
+    state = CrcHalfWord(state, half);
+    p += sizeof(half);
+    n -= sizeof(half);
+  }
   for (; n > 0; ++p, --n) state = CrcByte(state, static_cast<uint8_t>(*p));
   return state;
 }

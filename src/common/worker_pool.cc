@@ -6,6 +6,8 @@
 #include <system_error>
 #include <utility>
 
+#include "common/machine/thread_priority.h"
+
 namespace raftkv {
 
 WorkerPool::WorkerPool(size_t threads, const char* name, std::chrono::milliseconds idle_max)
@@ -64,6 +66,7 @@ size_t WorkerPool::threads() const {
 
 void WorkerPool::Run(std::list<Worker>::iterator self) {
   pthread_setname_np(pthread_self(), name_);
+  LowerPriorityIfInBackground();
   std::unique_lock lock(mutex_);
   for (bool is_wanted = true; !queue_.empty() || (is_wanted && !stopped_);) {
     if (queue_.empty()) {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "common/machine/buffer_pool.h"
 #include "common/machine/memory_hold.h"
 #include "common/machine/memory_plan.h"
 
@@ -134,6 +135,28 @@ TEST(MemoryPlan, ShrinksAtOnceAndGrowsOnlyAfterAWhile) {
   EXPECT_FALSE(planner.Step({}, at(5)));
   EXPECT_EQ(planner.plan(), small);
   EXPECT_TRUE(planner.Step({}, at(8)));
+}
+
+TEST(BufferPool, ReusesABufferOnlyAfterItsLastUserAndFreesItSoon) {
+  const auto pool = std::make_shared<BufferPool>();
+  auto shared = pool->Share(std::move(pool->Take(1000).append("sent")));
+  const void* const memory = shared->data();
+  EXPECT_NE(static_cast<const void*>(pool->Take(1000).data()), memory);
+  shared.reset();
+  EXPECT_EQ(pool->Take(2000).capacity(), 2000u);
+  std::string again = pool->Take(1000);
+  EXPECT_EQ(static_cast<const void*>(again.data()), memory);
+  EXPECT_EQ(again, "");
+
+  const BufferPool::Time start;
+  pool->Share(std::move(again));
+  pool->FreeUnused(start);
+  pool->Share(pool->Take(2000));
+  EXPECT_EQ(pool->bytes(), 3000u);
+  pool->FreeUnused(start + BufferPool::kKeptFor);
+  EXPECT_EQ(pool->bytes(), 2000u);
+  pool->FreeUnused(start + 2 * BufferPool::kKeptFor);
+  EXPECT_EQ(pool->bytes(), 0u);
 }
 
 }  // namespace

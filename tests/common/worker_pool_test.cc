@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <unistd.h>
+#include <algorithm>
 #include <atomic>
 #include <future>
 #include <latch>
@@ -39,6 +41,18 @@ TEST(WorkerPool, LosesNoWorkThatComesWhileAThreadEnds) {
     ASSERT_EQ(result.wait_for(std::chrono::minutes(1)), std::future_status::ready);
     while (i % 10 == 0 && pool.threads() > 0) std::this_thread::yield();
   }
+}
+
+TEST(WorkerPool, OnlyThreadsForLongWorkHaveALowerPriority) {
+  const auto niceness_of = [](const char* name) {
+    int niceness = 0;
+    WorkerPool(1, name).Post([&] { niceness = nice(0); });
+    return niceness;
+  };
+  const int usual = nice(0);
+  EXPECT_EQ(niceness_of("merge"), std::min(usual + 5, 19));
+  EXPECT_EQ(niceness_of("merge-planner"), usual);
+  EXPECT_EQ(niceness_of("reader"), usual);
 }
 
 }  // namespace

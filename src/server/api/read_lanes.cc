@@ -26,6 +26,8 @@ Status ReadLanes::CheckWanted(const Job& job) const {
 // Sorting takes twice as much again, so together they stay below ScanLimits::answer_bytes_max.
 void ReadLanes::Prepare(store::EncodedKeys* encoded) const {
   encoded->Clear();
+  // Unused buffers are not in the budget.
+  encoded->UseBuffersOf(memory_->is_limited() ? nullptr : buffers_.get());
   if (spill_ != nullptr && memory_->is_limited())
     encoded->SpillTo(spill_, memory_->pool_bytes() / 4);
 }

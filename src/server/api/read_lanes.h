@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "common/files/spill_files.h"
+#include "common/machine/buffer_pool.h"
 #include "common/shares/fair_queue.h"
 #include "common/status.h"
 #include "common/worker_pool.h"
@@ -98,6 +99,8 @@ class ReadLanes {
   // Ends the scans whose clients have gone. Call it regularly, because while all scans wait for memory,
   // nothing else notices.
   void EndAbandonedScans();
+  // Call this regularly too.
+  void FreeUnusedBuffers() { buffers_->FreeUnused(Clock::now()); }
 
   // Returns an error if scans are stuck, for example in the disk.
   Status CheckProgress(Clock::time_point now) const;
@@ -142,6 +145,7 @@ class ReadLanes {
   const ScanLimits limits_;  // before they are fitted to the memory budget
   std::atomic<bool> is_stopping_{false};
   SpillSpace* spill_ = nullptr;
+  const std::shared_ptr<BufferPool> buffers_ = std::make_shared<BufferPool>();
 
   std::mutex tries_mutex_;
   FairQueue<Job> untried_;

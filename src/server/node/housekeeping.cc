@@ -61,6 +61,7 @@ MemberJobs::Setup Housekeeping::SetupForJobs(backup::Place* backup_place,
     memory_.Step(now);
     compactions_.Step(now, member_->state()->compact_revision());
     member_->lanes().EndAbandonedScans();
+    member_->lanes().FreeUnusedBuffers();
     api_->quotas().Step();
     RemoveBrokenBackups(now);
     api_->activity().Step(executor_.Now());

@@ -10,6 +10,7 @@
 #include <rocksdb/perf_level.h>
 #include "common/errors/remedies.h"
 #include "common/log.h"
+#include "common/machine/thread_priority.h"
 #include "common/mutation.h"
 #include "store/engine/background_error_log.h"
 #include "store/engine/engine_options.h"
@@ -26,6 +27,16 @@
 
 namespace raftkv::store {
 namespace {
+
+// RocksDB itself offers only the lowest priority, with which a busy node would hardly flush at all.
+class LowerPriority : public rocksdb::EventListener {
+  void OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) override {
+    LowerPriorityIfInBackground();
+  }
+  void OnSubcompactionBegin(const rocksdb::SubcompactionJobInfo& /*info*/) override {
+    LowerPriorityIfInBackground();
+  }
+};
 
 namespace fs = std::filesystem;
 
@@ -287,6 +298,7 @@ Status Engine::OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOp
     // It comes after the listener above, which clears the errors that do no harm.
     write_room_ = std::make_shared<WriteRoom>(options.kv_memtable_bytes);
     with_listener.listeners.push_back(write_room_);
+    with_listener.listeners.push_back(std::make_shared<LowerPriority>());
   }
   // A read-only open must change nothing, and a test's own environment should hold only data. So
   // neither gets RocksDB's LOG file.

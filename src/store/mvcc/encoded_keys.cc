@@ -10,6 +10,7 @@
 
 #include "common/coding.h"
 #include "common/files/spill_files.h"
+#include "common/machine/buffer_pool.h"
 
 namespace raftkv::store {
 namespace {
@@ -18,6 +19,13 @@ namespace {
 constexpr size_t kSmallListBytes = 512;
 // After SpillAtOnce, this is the size of a piece, and of what stays in memory.
 constexpr size_t kSmallPieceBytes = 64 << 10;
+constexpr size_t kPieceBytesMax = 1 << 20;
+// The size of the pieces once a list is as large.
+constexpr size_t kHugePieceBytes = 16 << 20;
+
+bool IsUsualPiece(size_t capacity) {
+  return capacity == kPieceBytesMax || capacity == kHugePieceBytes;
+}
 
 // A tag takes one byte for field numbers below 16.
 constexpr char NumberTag(int field) { return static_cast<char>(field << 3); }
@@ -123,6 +131,7 @@ class ResponseAssembler {
 void EncodedKeys::Clear() {
   EncodedKeys empty;
   empty.SpillTo(space_, memory_max_);
+  empty.pool_ = pool_;
   *this = std::move(empty);
   last_.shrink_to_fit();  // the assignment has kept its buffer
 }
@@ -194,20 +203,18 @@ void EncodedKeys::MoveFrom(etcdserverpb::PutResponse* put) {
 // Pieces double in size, so that a small answer takes little memory, and are never copied.
 void EncodedKeys::MakeRoom(size_t bytes) {
   constexpr size_t kPieceBytesMin = 1 << 10;
-  constexpr size_t kPieceBytesMax = 1 << 20;
-  constexpr size_t kHugeAnswerBytes = 16 << 20;
-  constexpr size_t kHugePieceBytesMax = 32 << 20;
   const bool fits = last_.size() + bytes <= last_.capacity();
   if (!fits) EndPiece();
   bytes_ += bytes;
   list_bytes_ += bytes;
   if (fits) return;
-  // Smaller answers mostly reuse memory that the allocator has kept.
-  const bool is_huge = list_bytes_ >= kHugeAnswerBytes &&
-                       bytes_ + kHugePieceBytesMax <= memory_max_ && !spills_at_once_;
-  size_t piece_bytes_max = is_huge ? kHugePieceBytesMax : kPieceBytesMax;
+  const bool is_huge = list_bytes_ >= kHugePieceBytes &&
+                       bytes_ + 2 * kHugePieceBytes <= memory_max_ && !spills_at_once_;
+  size_t piece_bytes_max = is_huge ? kHugePieceBytes : kPieceBytesMax;
   if (spills_at_once_) piece_bytes_max = kSmallPieceBytes;
-  last_.reserve(std::max(bytes, std::clamp(list_bytes_, kPieceBytesMin, piece_bytes_max)));
+  const size_t capacity = std::max(bytes, std::clamp(list_bytes_, kPieceBytesMin, piece_bytes_max));
+  if (pool_ != nullptr && IsUsualPiece(capacity)) last_ = pool_->Take(capacity);
+  last_.reserve(capacity);
   if (is_huge) AskForHugePages(&last_);
 }
 
@@ -222,6 +229,8 @@ void EncodedKeys::EndPiece() {
       return;
     }
   }
+  if (pool_ != nullptr && !last_.empty() && IsUsualPiece(last_.capacity()))
+    return list_.rest.push_back(pool_->Share(std::exchange(last_, {})));
   list_.Append(std::exchange(last_, {}));
 }
 

@@ -16,6 +16,7 @@
 #include "store/mvcc/overlay.h"
 
 namespace raftkv {
+class BufferPool;
 class SpillFile;
 class SpillSpace;
 }  // namespace raftkv
@@ -45,6 +46,8 @@ class EncodedKeys {
   // slowly takes little memory. It lasts until Clear, and needs may_spill().
   void SpillAtOnce() { spills_at_once_ = true; }
   bool may_spill() const { return space_ != nullptr; }
+  // Takes large pieces from `pool`, to which they return once they are sent.
+  void UseBuffersOf(BufferPool* pool) { pool_ = pool; }
   // Drops all keys, for a read that begins again.
   void Clear();
 
@@ -81,6 +84,7 @@ class EncodedKeys {
   void EndPiece();
 
   SpillSpace* space_ = nullptr;
+  BufferPool* pool_ = nullptr;
   size_t memory_max_ = SIZE_MAX / 2;
   bool spills_at_once_ = false;
   std::shared_ptr<SpillFile> file_;
