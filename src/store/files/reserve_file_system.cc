@@ -48,7 +48,7 @@ class ReservingFile : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
  private:
-  // RocksDB appends up to a mebibyte at once, so asking each time costs little.
+  // RocksDB appends up to 256 KiB at once, so asking each time costs little.
   bool Fits(size_t bytes) const {
     uint64_t free_bytes = 0;
     return !system_->GetFreeSpace(directory_, {}, &free_bytes, nullptr).ok() ||

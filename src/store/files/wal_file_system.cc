@@ -75,7 +75,7 @@ class FilledFile : public rocksdb::FSWritableFileOwnerWrapper {
     ++appends_;
     if (size_ <= filled_ || size_ < next_look_) return IOStatus::OK();
     // Each append is followed by a sync. Where they are large, few journal commits are saved, and
-    // writing every byte twice costs more: this MiB goes without, and then it is looked at again.
+    // writing every byte twice costs more: this piece goes without, and then it is looked at again.
     const bool large = looked_at_ > 0 && (size_ - looked_at_) / appends_ > kFillAppendMax;
     looked_at_ = size_;
     appends_ = 0;

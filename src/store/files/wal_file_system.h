@@ -19,8 +19,8 @@
 namespace raftkv::store {
 
 // How many bytes of zeros are written at a time. Each piece costs a commit of the journal, so
-// larger is better, but the next sync has to write all of it.
-inline constexpr uint64_t kWalFillBytes = 1 << 20;
+// larger is better, but the next sync has to write all of it, and delays its writes.
+inline constexpr uint64_t kWalFillBytes = 128 << 10;
 
 // Says whether a WAL file may be written to while it is read, so that it may end in an incomplete
 // write.
