@@ -5,12 +5,14 @@
 #include <ctime>
 #include <iterator>
 #include <limits>
+#include <optional>
 #include <string>
 
 #include <pthread.h>
 
 #include "common/check.h"
 #include "common/progress/work_meter.h"
+#include "store/compaction_pacer.h"
 #include "store/records/command.h"
 
 namespace raftkv::store {
@@ -103,10 +105,12 @@ size_t ApplyLoop::queue_depth() const { return mailbox_.size(); }
 void ApplyLoop::Run() {
   pthread_setname_np(pthread_self(), "apply");
   std::vector<Item> items;
+  CompactionPacer pacer(options_.compact_step_versions);
   for (;;) {
-    // With a compaction or a move under way the thread looks for work and does not wait for it.
-    const bool is_busy = CompactionPending() || move_budget_ > 0;
-    const bool open = is_busy ? mailbox_.Drain(&items, Clock::now()) : mailbox_.Drain(&items);
+    std::optional<Clock::time_point> wake_at;
+    if (CompactionPending()) wake_at = pacer.next_step();
+    if (move_budget_ > 0) wake_at.emplace();  // long past
+    const bool open = mailbox_.Drain(&items, wake_at);
     const MeteredWork work(WorkKind::kApply);
     for (Item& item : items) {
       if (auto* batch = std::get_if<ApplyBatch>(&item)) {
@@ -124,7 +128,17 @@ void ApplyLoop::Run() {
     ApplyPending();
     if (!open) break;
     // One step, however much there was to apply: compaction must not starve, nor hold up writes.
-    if (CompactionPending()) store_->CompactStep(options_.compact_step_versions);
+    if (CompactionPending()) {
+      const Clock::time_point now = Clock::now();
+      const KeyWrites writes = store_->key_writes();
+      pacer.OnWrites(writes.puts + writes.deletes, now);
+      // A client waits for the compaction, or a rewrite does.
+      if (!compacted_waiters_.empty() || compaction_limit_.has_room) pacer.Hurry();
+      if (now >= pacer.next_step()) {
+        store_->CompactStep(pacer.StepVersions(now));
+        pacer.OnStep(now, Clock::now());
+      }
+    }
     if (move_budget_ > 0) MoveSomeValues();
     AnswerWaiters();
   }

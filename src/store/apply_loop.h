@@ -31,7 +31,7 @@ struct ApplyBatch {
 };
 
 struct ApplyLoopOptions {
-  // How many old versions one step removes, between batches and while idle.
+  // How many old versions one step removes at most (compaction_pacer.h).
   size_t compact_step_versions = 1000;
   // How much one step reads when it moves large values.
   size_t move_step_bytes = 256 << 10;

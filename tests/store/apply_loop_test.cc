@@ -8,6 +8,7 @@
 #include <mutex>
 #include <thread>
 
+#include "store/compaction_pacer.h"
 #include "store/records/lease.h"
 #include "store/store_harness.h"
 
@@ -207,6 +208,28 @@ TEST(ApplyLoop, AnUnfinishedCompactionDoesNotHoldUpTheEnd) {
   loop->Stop();
   const bool compacted = waiter.get();
   EXPECT_EQ(compacted, node.store().applied().compacted_to == 1'001);
+}
+
+TEST(CompactionPacer, PausesOnlyWhileClientsWriteAndNeverFallsBehindThem) {
+  using std::chrono::milliseconds;
+  const CompactionPacer::Time start(std::chrono::hours(1));
+  CompactionPacer pacer(1000);
+  pacer.OnStep(start - milliseconds(1), start);
+  EXPECT_LE(pacer.next_step(), start);
+  EXPECT_EQ(pacer.StepVersions(start), 1000u);
+
+  pacer.OnWrites(1, start);
+  EXPECT_EQ(pacer.next_step(), start + milliseconds(7));
+  EXPECT_EQ(pacer.StepVersions(start), 250u);
+  pacer.OnWrites(300, start);
+  EXPECT_LE(pacer.next_step(), start);
+  EXPECT_EQ(pacer.StepVersions(start), 600u);
+
+  pacer.OnStep(start - milliseconds(500), start);
+  EXPECT_EQ(pacer.next_step(), start + milliseconds(20)) << "the writes have ended by then";
+  pacer.Hurry();
+  EXPECT_LE(pacer.next_step(), start);
+  EXPECT_EQ(pacer.StepVersions(start), 1000u);
 }
 
 }  // namespace

@@ -73,6 +73,8 @@ void Merges::Step() {
       planner_.OnDone(static_cast<store::MergeJob::Lane>(lane), *results[lane], facts_);
   }
   store::MergeOrders orders = planner_.Step(facts_);
+  // A defragmentation waits for the compaction, which makes no pauses while it has any limit.
+  if (facts_.is_requested && !orders.compaction_limit) orders.compaction_limit = UINT64_MAX;
   LimitCompaction(orders.compaction_limit);
   // The compaction waits for space, which the held history would keep.
   if (orders.compaction_limit == uint64_t{0}) state_->held_history()->Release();
