@@ -80,5 +80,21 @@ TEST(TierPlanTest, TheLongMergeNeverBeginsWithSoManyTablesThatWritesWouldStall) 
   EXPECT_EQ(PlanTiers(sizes).action, Action::kWait);
 }
 
+TEST(TierPlanTest, AJoinForReadsSparesTheNewestTableAndOneThatWouldHardlyGrow) {
+  const auto joined = [](std::vector<uint64_t> level0, uint64_t spare_mib = 100'000) {
+    TierSizes sizes = StoreOf(0);
+    sizes.level0 = std::move(level0);
+    sizes.spare_bytes = Mib(spare_mib);
+    const TierPlan plan = PlanJoinForReads(sizes);
+    return std::pair<int, int>(plan.first, plan.count);
+  };
+  EXPECT_EQ(joined(std::vector(10, Mib(5))), std::pair(1, 9));
+  EXPECT_EQ(joined({Mib(5), Mib(5), Mib(5), Mib(5), Mib(100)}), std::pair(1, 3));
+  EXPECT_EQ(joined(std::vector(10, Mib(30))), std::pair(1, 4));
+  EXPECT_EQ(joined(std::vector(3, Mib(5))).second, 0);
+  EXPECT_EQ(joined(std::vector(10, uint64_t{5000})).second, 0);
+  EXPECT_EQ(joined(std::vector(10, Mib(5)), /*spare_mib=*/1000).second, 0);
+}
+
 }  // namespace
 }  // namespace raftkv::store

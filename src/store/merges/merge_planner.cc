@@ -7,6 +7,7 @@
 #include "common/events/events.h"
 #include "common/log.h"
 #include "store/engine/engine_options.h"
+#include "store/engine/kv_kinds.h"
 #include "store/merges/tier_plan.h"
 
 namespace raftkv::store {
@@ -52,6 +53,7 @@ std::optional<std::chrono::milliseconds> ReclaimDelay(const StateSize& size, boo
 MergeOrders MergePlanner::Step(const MergeFacts& facts) {
   MergeOrders orders;
   resumes_compaction_ = resumes_compaction_ && facts.is_compacting();
+  LookForQuiet(facts);
   const bool is_merging = is_running_[MergeJob::kMain] || is_running_[MergeJob::kJoin];
   if (!is_merging) {
     if (!rewrite_) LookForGarbage(facts);
@@ -111,6 +113,16 @@ void MergePlanner::OnDone(MergeJob::Lane lane, const MergeResult& result, const 
   if (gives_up_tiers) rests_until_[MergeJob::kMain] = facts.now + minutes(10);
   rests_until_[lane == MergeJob::kLog ? lane : MergeJob::kJoin] =
       facts.now + seconds(code == Code::kUnavailable ? 1 : 10);
+}
+
+void MergePlanner::LookForQuiet(const MergeFacts& facts) {
+  constexpr uint64_t kRecordsPerSecondMax = 1000;  // a put writes three to six
+  if (!quiet_looked_at_) first_sequence_ = facts.sequence;
+  const bool has_few = quiet_looked_at_ && facts.sequence - quiet_sequence_ < kRecordsPerSecondMax;
+  if (has_few && facts.now < *quiet_looked_at_ + seconds(1)) return;
+  is_quiet_ = has_few;
+  quiet_looked_at_ = facts.now;
+  quiet_sequence_ = facts.sequence;
 }
 
 void MergePlanner::LookForGarbage(const MergeFacts& facts) {
@@ -212,8 +224,19 @@ std::optional<MergeJob> MergePlanner::NextTierJob(const MergeFacts& facts) {
     if (table.being_compacted || std::ranges::count(merged_, table.name) > 0) break;
     sizes.level0.push_back(table.size);
   }
-  const TierPlan plan = merged_.empty() ? PlanTiers(sizes) : PlanJoin(sizes);
+  TierPlan plan = merged_.empty() ? PlanTiers(sizes) : PlanJoin(sizes);
   if (merged_.empty()) tier_bytes_ = plan.level0_bytes_max;
+  if (plan.action == TierPlan::Action::kWait && is_quiet_) {
+    // Tables from before the start are left alone, so that a bad sector in one can't end every start.
+    // Nor is a write in slices torn apart, of whose tables only one has the applied record.
+    const auto is_new_flush = [this](const rocksdb::SstFileMetaData& table) {
+      return table.largest_seqno > first_sequence_ && table.smallestkey.starts_with(kAppliedKind);
+    };
+    const auto flushes =
+        std::ranges::find_if_not(level0.files, is_new_flush) - level0.files.begin();
+    sizes.level0.resize(std::min(sizes.level0.size(), static_cast<size_t>(flushes)));
+    plan = PlanJoinForReads(sizes);
+  }
   if (plan.action == TierPlan::Action::kWait) return std::nullopt;
   MergeJob job{.keep_free_bytes = options_.reserve_bytes};
   if (plan.action == TierPlan::Action::kJoin) {

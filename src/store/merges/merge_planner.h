@@ -2,6 +2,7 @@
 //
 // - whether RocksDB begins merges by itself, and how large ones
 // - when the tables of a large store are merged in tiers instead (tier_plan.h)
+// - when a node with few writes joins its newest tables, to speed up reads
 // - when the applied state is rewritten, to free space (rewrite.h)
 // - when a compaction waits for that, because its deletion markers would fill the disk
 // - when the log's small tables are joined, and its deleted entries dropped
@@ -60,6 +61,7 @@ class MergePlanner {
   };
 
   void Begin(std::optional<MergeJob> job, MergeOrders* orders);
+  void LookForQuiet(const MergeFacts& facts);
   void LookForGarbage(const MergeFacts& facts);
   bool IsRewriteDue(const MergeFacts& facts) const;
   void StepRewrite(const MergeFacts& facts, MergeOrders* orders);
@@ -88,6 +90,12 @@ class MergePlanner {
   uint64_t tier_bytes_ = 0;          // see TierPlan::level0_bytes_max
   std::vector<std::string> merged_;  // the tables of the running merge of all
   uint64_t log_tidyings_ = 0;
+
+  // Whether there were few writes between the last two looks; the time and sequence number at the last.
+  bool is_quiet_ = false;
+  std::optional<Time> quiet_looked_at_;
+  uint64_t quiet_sequence_ = 0;
+  uint64_t first_sequence_ = 0;
 
   int halvings_ = 0;  // of the sizes of RocksDB's merges
   // While its merges are paused for lack of room: the stopped one's input, and level 0 at that time.

@@ -44,6 +44,30 @@ TierPlan PlanJoin(const TierSizes& sizes) {
   return plan;
 }
 
+// Takes the longest run of neighbours. Each table must grow by a third, so that no byte is copied often.
+TierPlan PlanJoinForReads(const TierSizes& sizes) {
+  constexpr size_t kTablesMin = 3;
+  const std::vector<uint64_t>& tables = sizes.level0;
+  TierPlan plan;
+  if (sizes.spare_bytes < kTierSpareBytesMin) return plan;
+  // If the newest table is damaged, a salvage goes back to the state before it, and replays the log. In
+  // a tiny store, the log may reach back over all tables.
+  const uint64_t bytes_min = TierUnit(sizes) / 16;
+  for (size_t first = 1; first < tables.size(); ++first) {
+    uint64_t bytes = 0;
+    uint64_t largest = 0;
+    for (size_t count = 1; first + count <= tables.size(); ++count) {
+      bytes += tables[first + count - 1];
+      largest = std::max(largest, tables[first + count - 1]);
+      if (bytes > kJoinedUnitsMax * TierUnit(sizes)) break;
+      if (count >= kTablesMin && count > plan.count && bytes >= bytes_min &&
+          3 * bytes >= 4 * largest)
+        plan = {.action = TierPlan::Action::kJoin, .first = first, .count = count};
+    }
+  }
+  return plan;
+}
+
 TierPlan PlanTiers(const TierSizes& sizes) {
   const uint64_t unit = TierUnit(sizes);
   const uint64_t last_units = sizes.last_bytes / unit;

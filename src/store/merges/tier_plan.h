@@ -41,5 +41,8 @@ inline constexpr int kTierLevel0Trigger = kTierTablesMax + 2;
 TierPlan PlanTiers(const TierSizes& sizes);
 // Plans only a join, from `level0` and `memtable_bytes`. For the tables that come during kMergeAll.
 TierPlan PlanJoin(const TierSizes& sizes);
+// Plans a join that only speeds up reads, in a store of any size. Many tables in level 0 save writes
+// under load, but every seek must search them all.
+TierPlan PlanJoinForReads(const TierSizes& sizes);
 
 }  // namespace raftkv::store
