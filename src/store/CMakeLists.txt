@@ -10,6 +10,7 @@ raftkv_library(raftkv_engine
     engine/state_size.cc merges/merge_executor.cc merges/merge_planner.cc
     merges/rewrite.cc merges/tier_plan.cc files/reserve_file_system.cc
     files/scan_file_system.cc files/metered_file_system.cc engine/write_room.cc
+    engine/entry_list.cc engine/memtable.cc
   DEPENDS raftkv_common raftkv_rocksdb spdlog::spdlog PkgConfig::XXHASH)
 
 # The applied state on top of it.
@@ -34,5 +35,5 @@ raftkv_library(raftkv_store
     snapshot/zstd_stream.cc
     records/calendar.cc records/times.cc tables/revision_times.cc
     mvcc/sliced_versions.cc slices/sliced_batch.cc slices/sorted_run.cc
-    mvcc/growth.cc mvcc/prefix_counts.cc records/rules.cc
+    mvcc/growth.cc mvcc/prefix_counts.cc records/rules.cc mvcc/versions_ahead.cc
   DEPENDS raftkv_engine raftkv_proto OpenSSL::Crypto PkgConfig::ZSTD)

@@ -22,6 +22,7 @@
 #include "rpc.pb.h"
 #include "store/engine/engine.h"
 #include "store/live/live_index.h"
+#include "store/live/miss_rate.h"
 #include "store/live/warm_up.h"
 #include "store/mvcc/answer_room.h"
 #include "store/mvcc/changes.h"
@@ -233,7 +234,7 @@ class KvStore {
   StatusOr<etcdserverpb::RangeResponse> Range(const etcdserverpb::RangeRequest& request,
                                               const ReadLimits& limits = {}) const;
   // Reads one key (no range_end), on a thread that must not wait. Returns nothing if that would
-  // need a disk read, or would take long for another reason.
+  // need a disk read, or is likely to, or would take long for another reason.
   std::optional<StatusOr<etcdserverpb::RangeResponse>> GetInMemory(
       const etcdserverpb::RangeRequest& request) const;
   // Runs a transaction for which IsReadOnly is true. The limits are for the whole of it.
@@ -378,6 +379,10 @@ class KvStore {
   std::atomic<uint64_t> rules_stamp_{0};
   std::atomic<uint8_t> raised_alarms_{0};  // one bit for each field of RaisedAlarms
   mutable std::atomic<uint64_t> damaged_reads_{0};
+  // These are about gets that the index can't answer, and the block cache.
+  mutable MissRate cache_misses_{0};
+  mutable std::atomic<uint32_t> gets_in_memory_{0};
+  mutable std::atomic<uint32_t> gets_on_disk_{0};
   std::atomic<uint64_t> moved_value_bytes_{0};
   std::atomic<uint64_t> puts_{0};
   std::atomic<uint64_t> deletes_{0};

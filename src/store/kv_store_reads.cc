@@ -23,6 +23,19 @@
 namespace raftkv::store {
 namespace {
 
+// In a store that is far larger than the block cache, most gets miss it. Trying the cache first then
+// doubles a get's work, and so few blocks are used again that keeping all costs more than it saves. So only
+// some gets do either. Blocks that are used often, such as those of the indexes, still get in.
+constexpr double kMostlyMisses = 0.7;
+constexpr uint32_t kGetsPerTry = 16;
+constexpr uint32_t kGetsPerCachedBlock = 8;
+
+// Picks one in `among` numbers, but in no rhythm that a client's cycle of keys could have too.
+bool IsDrawn(uint32_t number, uint32_t among) {
+  constexpr uint32_t kGoldenRatio = 0x9e3779b9;
+  return number * kGoldenRatio < UINT32_MAX / among;
+}
+
 rocksdb::ReadOptions InMemoryOptions() {
   rocksdb::ReadOptions options;
   options.read_tier = rocksdb::kBlockCacheTier;
@@ -100,8 +113,10 @@ StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRe
     const bool is_plain =
         limits.encoded == nullptr && limits.answer_bytes_max == kReadAnswerBytesMax;
     if (is_plain && GetRemembered(request, {}, &response)) return response;
+    const bool caches =
+        cache_misses_.share() < kMostlyMisses || IsDrawn(++gets_on_disk_, kGetsPerCachedBlock);
     auto [view, bounds] =
-        Take([this](const FamilyHandle& kv) { return MvccView::ForKey(engine_->db(), kv); });
+        Take([&](const FamilyHandle& kv) { return MvccView::ForKey(engine_->db(), kv, caches); });
     status = NoteDamage(read(&view, bounds, {}));
   } else {
     status = ReadRanges(limits.may_go_on, read);
@@ -125,8 +140,8 @@ bool KvStore::GetRemembered(const etcdserverpb::RangeRequest& request,
   if (!served->keys.TryFind(request.key(), bounds.revision, &version, &value)) return false;
   rocksdb::PinnableSlice bytes;
   if (version && version->apart_bytes != 0) {
-    const auto whole =
-        ReadVersion(engine_->db(), options, served->kv, request.key(), version->mod, &bytes);
+    const auto whole = ReadVersion(engine_->db(), options, served->kv, request.key(), version->mod,
+                                   &bytes, version->apart_bytes);
     if (!whole.ok() || !*whole) return false;
     version = *whole;
   }
@@ -140,10 +155,13 @@ std::optional<StatusOr<etcdserverpb::RangeResponse>> KvStore::GetInMemory(
   StopCountingOnThisThread();
   etcdserverpb::RangeResponse response;
   if (GetRemembered(request, InMemoryOptions(), &response)) return response;
+  const bool is_sample = cache_misses_.share() >= kMostlyMisses;
+  if (is_sample && !IsDrawn(++gets_in_memory_, kGetsPerTry)) return std::nullopt;
   auto [view, bounds] =
       Take([this](const FamilyHandle& kv) { return MvccView::ForKeyInMemory(engine_->db(), kv); });
   AnswerRoom room = AnswerRoom::ForRead();
   const Status status = ReadRange(&view, bounds, request, &room, &response);
+  cache_misses_.Add(view.missed(), is_sample ? kGetsPerTry : 1);
   if (view.missed()) return std::nullopt;
   if (!status.ok()) return NoteDamage(status);
   return response;

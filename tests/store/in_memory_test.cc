@@ -133,5 +133,26 @@ TEST(InMemory, AnswersAsTheDiskWouldOrNotAtAll) {
   EXPECT_GT(answered, 3'000);
 }
 
+TEST(InMemory, AfterManyMissesItTriesSeldomUntilTheCacheHasTheKeys) {
+  constexpr int kCycle = 64;
+  TestNode node;
+  const auto key = [](int number) { return "key" + std::to_string(number % kCycle); };
+  for (int i = 0; i < kCycle; ++i) node.Put(key(i), std::string(10'000, 'v'));
+  node.Restart();
+  for (int i = 0; i < 3000; ++i) ASSERT_FALSE(node.store().GetInMemory(GetOf(key(i))).has_value());
+  const auto answers_in_memory = [&](int gets) {
+    int answers = 0;
+    for (int i = 0; i < gets; ++i) {
+      const auto in_memory = node.store().GetInMemory(GetOf(key(i)));
+      answers += in_memory ? 1 : 0;
+      EXPECT_EQ((in_memory ? *in_memory : node.Get(key(i))).value().count(), 1);
+    }
+    return answers;
+  };
+  EXPECT_LT(answers_in_memory(2 * kCycle), kCycle / 4);
+  answers_in_memory(100 * kCycle);
+  EXPECT_EQ(answers_in_memory(kCycle), kCycle);
+}
+
 }  // namespace
 }  // namespace raftkv::store

@@ -11,8 +11,12 @@
 #include <string>
 #include <vector>
 
+#include "common/machine/buffer_pool.h"
+#include "common/rng.h"
 #include "store/mvcc/mvcc_view.h"
+#include "store/mvcc/versions_ahead.h"
 #include "store/store_harness.h"
+#include "wal/merge_driver.h"
 
 namespace raftkv::store {
 namespace {
@@ -316,6 +320,96 @@ TEST_F(ReadCostTest, JumpingOverDeletedKeysNeverMissesALiveOne) {
     }
   }
   EXPECT_GT(jumps, given != nullptr ? -1 : 5);
+}
+
+// Reads the history from `from` on in short steps, as a watch does, and describes each change.
+std::vector<std::string> HistoryFrom(KvStore* store, int64_t from,
+                                     std::shared_ptr<VersionsAhead> ahead) {
+  const auto text = [](const KeyVersion& one) {
+    return testing::PrintToString(std::tuple(one.key, one.mod.main, one.mod.sub, one.tombstone,
+                                             one.create_revision, one.version, one.lease)) +
+           std::string(one.value);
+  };
+  HistoryRequest request{.from = from, .entries_max = 50, .ahead = std::move(ahead)};
+  request.wanted = [](std::string_view) { return Wanted::kChangeAndReplaced; };
+  std::vector<std::string> all;
+  while (request.from <= store->revision()) {
+    const auto changes = store->ReadHistory(request).value().changes;
+    for (const Change& change : changes->list)
+      all.push_back(text(change.version) + (change.replaced ? text(*change.replaced) : ""));
+    request.from = changes->last + 1;
+  }
+  return all;
+}
+
+TEST_F(ReadCostTest, AWatchFromThePastReadsManyVersionsOfABusyKeyAtOnce) {
+  for (int round = 0; round < 200; ++round) PutMany("p/", 10, std::to_string(round));
+  const auto expected = HistoryFrom(&node_.store(), 2, nullptr);
+  rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);
+  rocksdb::get_perf_context()->Reset();
+  EXPECT_EQ(HistoryFrom(&node_.store(), 2, std::make_shared<VersionsAhead>(1 << 20)), expected);
+  EXPECT_GT(rocksdb::get_perf_context()->get_from_memtable_count, 0u);
+  EXPECT_LT(rocksdb::get_perf_context()->get_from_memtable_count, expected.size() / 5);
+}
+
+TEST_F(ReadCostTest, ReadingAheadChangesNoEvent) {
+  Rng rng(1);
+  for (int i = 0; i < 3000; ++i) {
+    // Bursts of one key upset the guess at its pace.
+    const std::string key = Numbered("p/", i % 1000 < 800 ? static_cast<int>(rng.Below(12)) : 0);
+    if (rng.Percent(2)) {
+      node_.Delete(key);
+    } else {
+      node_.Put(key, std::string(rng.Below(rng.Percent(3) ? 3000 : 3), 'v') + std::to_string(i));
+    }
+    ASSERT_TRUE(i != 1500 || node_.engine().FlushKv().ok());
+  }
+  const std::array aheads{std::make_shared<VersionsAhead>(1 << 20),
+                          std::make_shared<VersionsAhead>(10'000)};
+  const int64_t last = node_.store().revision();
+  for (const int64_t from : {int64_t{2}, int64_t{1000}, last - 30, last - 8}) {
+    node_.Compact(from);
+    node_.CompactAll(1000);
+    const auto expected = HistoryFrom(&node_.store(), from, nullptr);
+    for (const auto& ahead : aheads)
+      EXPECT_EQ(HistoryFrom(&node_.store(), from, ahead), expected) << from;
+  }
+}
+
+TEST_F(ReadCostTest, AQuietNodeJoinsTheTablesThatItHasFlushed) {
+  const auto flush = [this](int tables) {
+    for (int i = 0; i < tables; ++i) {
+      PutMany("p/", 1000);
+      ASSERT_TRUE(node_.engine().FlushKv().ok());
+    }
+  };
+  flush(4);
+  wal::MergeDriver merges(&node_.engine(), {.memtable_bytes = 1 << 20});
+  merges.free_bytes = uint64_t{100} << 30;
+  for (int i = 0; i < 3; ++i)
+    EXPECT_TRUE(merges.Step().jobs.empty()) << "they are from before the start";
+  for (int i = 0; i < 6; ++i) {
+    flush(1);
+    EXPECT_TRUE(merges.Step().jobs.empty()) << "it is busy";
+  }
+  const auto content = node_.RawContent();
+  merges.Settle();
+  EXPECT_EQ(merges.facts.kv.levels.front().files.size(), 4u + 1 + 1);
+  EXPECT_EQ(node_.RawContent(), content);
+}
+
+TEST_F(ReadCostTest, TheNextPageOfALargeListNeedsNoNewBuffers) {
+  PutMany("p/", 500, std::string(10'000, 'v'));
+  const auto pool = std::make_shared<BufferPool>();
+  EncodedKeys keys;
+  keys.UseBuffersOf(pool.get());
+  for (const int first : {0, 10}) {
+    const auto request = PageFrom(Numbered("p/", first), 480);
+    EncodedMessage page = keys.TakeAnswer(node_.store().Range(request, {.encoded = &keys}).value());
+    EXPECT_EQ(pool->bytes(), 0u);
+    EXPECT_TRUE(Join(std::move(page)) == Read(request).SerializeAsString());
+    EXPECT_GE(pool->bytes(), 3u << 20);
+  }
 }
 
 }  // namespace

@@ -258,6 +258,8 @@ class WatchHub {
   std::vector<Held> held_;  // found by Distribute, to be placed elsewhere
   std::array<std::unique_ptr<HistoryPass>, kLanes> passes_;
   size_t read_lane_ = 0;  // the lane that reads the store, or did so last
+  // All are null while no watch is behind.
+  std::array<std::shared_ptr<store::VersionsAhead>, kLanes> ahead_;
   size_t reads_since_large_ = 0;
   size_t live_work_ = 0;  // changes taken and events sent live since the passes' last step
   uint64_t changes_replayed_ = 0;

@@ -5,12 +5,14 @@
 
 #include "common/mutation.h"
 #include "server/watch/watch_hub.h"
+#include "store/mvcc/versions_ahead.h"
 
 namespace raftkv::server {
 namespace {
 
 // Connections drop events without telling the hub, so it looks this often whether memory is free.
 constexpr std::chrono::milliseconds kStarvedRetryInterval{50};
+constexpr size_t kAheadBytesMax = 16 << 20;  // for both lanes that read ahead
 
 }  // namespace
 
@@ -104,6 +106,7 @@ void WatchHub::StepPasses() {
     if (pass->NextStep(now_) <= now_ && IsInMemory(*pass)) Replay(pass.get());
   }
   live_work_ = 0;
+  if (stats().behind == 0) ahead_ = {};
   if (!passes_[read_lane_]->is_reading()) BeginRead();
 }
 
@@ -150,7 +153,16 @@ void WatchHub::BeginRead() {
     HistoryPass& pass = *passes_[lane];
     read_lane_ = lane;
     pass.BeginStep(head_);
-    io_->ReadHistory(lane, pass.BeginRead(options_.step_changes_max, options_.step_bytes_max));
+    store::HistoryRequest request =
+        pass.BeginRead(options_.step_changes_max, options_.step_bytes_max);
+    if (lane == kResumingLane || lane == kLaggingLane) {
+      auto& ahead = ahead_[lane];
+      if (ahead == nullptr)
+        ahead =
+            std::make_shared<store::VersionsAhead>(options_.memory->ForBuffer(kAheadBytesMax) / 2);
+      request.ahead = ahead;
+    }
+    io_->ReadHistory(lane, std::move(request));
     return;
   }
 }

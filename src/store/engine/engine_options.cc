@@ -9,6 +9,7 @@
 
 #include "store/engine/kv_prefix.h"
 #include "store/engine/long_key_blocks.h"
+#include "store/engine/memtable.h"
 #include "store/engine/merge_readahead.h"
 #include "store/engine/table_cuts.h"
 #include "store/engine/write_room.h"
@@ -83,7 +84,8 @@ void SetResources(const EngineOptions& options, rocksdb::DBOptions* db) {
   // The limit holds for each shard. With the usual 64, files are closed long before it is reached.
   db->table_cache_numshardbits = options.open_tables_max > 64 ? 2 : 0;
   // Write tables out as they are made, not in one burst that would delay the log's syncs.
-  db->bytes_per_sync = 1 << 20;
+  db->bytes_per_sync = 256 << 10;
+  db->writable_file_max_buffer_size = 256 << 10;
   db->compaction_readahead_size = MergeReadaheadBytes(options.scan_buffers_bytes);
   // Whoever lets go of a family that was replaced last, a reader perhaps, does not delete its files
   // itself: a background thread does.
@@ -91,6 +93,8 @@ void SetResources(const EngineOptions& options, rocksdb::DBOptions* db) {
   // Sampling every table's statistics at open costs a read per table; compaction does without.
   db->skip_stats_update_on_db_open = true;
   db->stats_persist_period_sec = 0;
+  // Each column family has one writer, and our memtable allows no more.
+  db->allow_concurrent_memtable_write = false;
   db->max_manifest_file_size = options.manifest_bytes_max;
 }
 
@@ -162,10 +166,8 @@ rocksdb::ColumnFamilyOptions RaftLogFamilyOptions(const EngineOptions& options,
   // Written in ascending order, cut from the front, read in stretches: tables do not overlap, so
   // that moving one down a level is a manifest entry, and few levels are enough. No filter: nobody
   // asks for an index that is not there.
-  //
-  // Never set memtable_insert_with_hint_prefix_extractor here: before RocksDB 9.2.0 it can corrupt
-  // the memtable together with DeleteRange, with which the log is cut.
   rocksdb::ColumnFamilyOptions family;
+  family.memtable_factory = NewMemtableFactory();
   family.disable_auto_compactions = !options.merges_tables;
   family.write_buffer_size = options.log_memtable_bytes;
   family.max_write_buffer_number = 2;
@@ -216,10 +218,9 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
   // whole keys can miss data in backward seeks (rocksdb PR 12872, fixed in 9.5), and a missed
   // version would make this replica differ from the others.
   family.prefix_extractor.reset(NewKvPrefixTransform());
-  family.memtable_prefix_bloom_size_ratio = 0.05;
-  // Never call DeleteRange on this family: before RocksDB 9.2.0 it can corrupt the memtable
-  // together with the next option.
-  family.memtable_insert_with_hint_prefix_extractor.reset(NewKvInsertHintTransform());
+  // Each write sets bits at a random place, so the filter should fit the processor's cache.
+  family.memtable_prefix_bloom_size_ratio = 0.005;
+  family.memtable_factory = NewMemtableFactory();
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   table.whole_key_filtering = false;
   family.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));

@@ -15,11 +15,4 @@ namespace raftkv::store {
 // find, and a database written with the extractor opens without it (ldb does that).
 const rocksdb::SliceTransform* NewKvPrefixTransform();
 
-// Returns the extractor that tells a memtable which keys come in ascending order
-// (memtable_insert_with_hint_prefix_extractor). The memtable starts its search for a key's place
-// where it put the last key with the same prefix, and each kind of key is one prefix. Keys of the
-// revision index always ascend, so their place is found at once. Data keys ascend within a batch
-// (BatchWriter), so only the lower levels are searched.
-const rocksdb::SliceTransform* NewKvInsertHintTransform();
-
 }  // namespace raftkv::store

@@ -110,12 +110,9 @@ std::string LiveIndex::Forget(std::string_view key, int64_t revision) {
 
 bool LiveIndex::Find(std::string_view key, int64_t at, std::optional<KeyVersion>* found,
                      std::string* value) {
-  constexpr uint32_t kCallsAveraged = 1024;
   const std::shared_lock lock(mutex_);
   const bool is_known = FindLocked(key, at, found, value);
-  const uint32_t misses = misses_;
-  misses_.store(misses - misses / kCallsAveraged + (is_known ? 0 : kMissesMax / kCallsAveraged),
-                std::memory_order_relaxed);
+  misses_.Add(!is_known);
   return is_known;
 }
 
@@ -148,7 +145,7 @@ bool LiveIndex::FindLocked(std::string_view key, int64_t at, std::optional<KeyVe
   return true;
 }
 
-bool LiveIndex::mostly_finds() const { return misses_ < kMissesMax / 4; }
+bool LiveIndex::mostly_finds() const { return misses_.share() < 0.25; }
 
 bool LiveIndex::DrawLot() {
   const std::lock_guard lock(mutex_);

@@ -21,6 +21,7 @@
 
 #include "store/live/live_leaf.h"
 #include "store/live/live_piece.h"
+#include "store/live/miss_rate.h"
 #include "store/live/writer_first_mutex.h"
 #include "store/records/key_version.h"
 
@@ -85,8 +86,6 @@ class LiveIndex {
   using Leaves = std::map<std::string, LiveLeaf, std::less<>>;
   using Leaf = Leaves::iterator;
 
-  static constexpr uint32_t kMissesMax = 1 << 20;
-
   // All of these need the mutex. The first three may share it.
   bool FindLocked(std::string_view key, int64_t at, std::optional<KeyVersion>* found,
                   std::string* value);
@@ -112,7 +111,7 @@ class LiveIndex {
   double clock_ = 0;         // the worth of the last victim
   int64_t revision_;         // the highest that was stored
   size_t memory_ = 0;
-  std::atomic<uint32_t> misses_{kMissesMax};  // a moving average; kMissesMax if Find always fails
+  MissRate misses_{1};  // of Find
 };
 
 }  // namespace raftkv::store

@@ -64,8 +64,7 @@ void BatchWriter::IndexEmptiedRanges() {
   }
 }
 
-// In the order of their keys, as the memtable is: it then starts each search at the place it found
-// last (kv_prefix.h).
+// In the order of their keys, so that one search of the memtable warms the cache for the next.
 void BatchWriter::AddVersions(bool is_slice) {
   const auto add = [&](const KeyVersion& version) {
     const bool is_apart = may_keep_apart_ && version.value.size() >= kApartValueBytes;

@@ -33,21 +33,18 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
     RAFTKV_CHECK(status.ok(), status.ToString());
     key_bytes += record.user_key.size();
     if (revision.main > applied->compacted_to && !record.previous.none()) {
-      Remove(record.user_key, record.previous, applied->layout != ValueLayout::kInline);
+      Remove(record.user_key, record.previous, applied->layout != ValueLayout::kInline, batch);
     }
     if (record.tombstone && revision.main < target_) {
-      Remove(record.user_key, revision, /*may_be_apart=*/false);
+      Remove(record.user_key, revision, /*may_be_apart=*/false, batch);
     }
     next_ = revision.sub < UINT32_MAX ? Revision{revision.main, revision.sub + 1}
                                       : Revision{revision.main + 1, 0};
   }
   RAFTKV_CHECK(it->status().ok(), it->status().ToString());
-  // In order, each insertion into the memtable begins its search where the last one ended.
+  // In order, most of them need no search of the memtable.
   std::ranges::sort(removed_);
-  for (const std::string& key : removed_) {
-    const rocksdb::Status status = batch->Delete(kv_.get(), key);
-    RAFTKV_CHECK(status.ok(), status.ToString());
-  }
+  for (const Revision revision : removed_) Delete(RevisionKey(revision), batch);
   removed_.clear();
   // Revisions before the next one are done, whatever their number of changes.
   const int64_t done_to = it->Valid() ? std::max(applied->compacted_to, next_.main - 1) : target_;
@@ -59,21 +56,26 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
 
 void Compactor::RemoveTimes(int64_t from, int64_t below, rocksdb::WriteBatch* batch) {
   const BoundedIterator it(db_, kv_.get(), TimesKey(below));
-  for (it->Seek(TimesKey(from)); it->Valid(); it->Next()) {
-    const rocksdb::Status status = batch->Delete(kv_.get(), it->key());
-    RAFTKV_CHECK(status.ok(), status.ToString());
-  }
+  for (it->Seek(TimesKey(from)); it->Valid(); it->Next()) Delete(it->key(), batch);
   RAFTKV_CHECK(it->status().ok(), it->status().ToString());
 }
 
-void Compactor::Remove(std::string_view user_key, Revision revision, bool may_be_apart) {
-  removed_.push_back(RevisionKey(revision));
-  removed_.push_back(DataKey(user_key, revision));
-  if (!may_be_apart) return;
-  std::string value_key = ValueKeyOf(removed_.back());
-  if (!MayExist(value_key)) return;
-  if (value_key.size() >= kLongKeyBytes) removed_.push_back(KeyAfterValues());
-  removed_.push_back(std::move(value_key));
+void Compactor::Remove(std::string_view user_key, Revision revision, bool may_be_apart,
+                       rocksdb::WriteBatch* batch) {
+  removed_.push_back(revision);
+  key_.clear();
+  AppendDataPrefix(&key_, user_key);
+  AppendInvertedRevision(&key_, revision);
+  Delete(key_, batch);
+  key_.front() = kValueKind;
+  if (!may_be_apart || !MayExist(key_)) return;
+  if (key_.size() >= kLongKeyBytes) Delete(KeyAfterValues(), batch);
+  Delete(key_, batch);
+}
+
+void Compactor::Delete(const rocksdb::Slice& key, rocksdb::WriteBatch* batch) const {
+  const rocksdb::Status status = batch->Delete(kv_.get(), key);
+  RAFTKV_CHECK(status.ok(), status.ToString());
 }
 
 // Asks only what is in memory. For a key with small values, that is usually the Bloom filters.

@@ -42,7 +42,9 @@ class Compactor {
   bool Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteBatch* batch);
 
  private:
-  void Remove(std::string_view user_key, Revision revision, bool may_be_apart);
+  void Remove(std::string_view user_key, Revision revision, bool may_be_apart,
+              rocksdb::WriteBatch* batch);
+  void Delete(const rocksdb::Slice& key, rocksdb::WriteBatch* batch) const;
   void RemoveTimes(int64_t from, int64_t below, rocksdb::WriteBatch* batch);
   bool MayExist(const std::string& key) const;
 
@@ -52,7 +54,8 @@ class Compactor {
   // starts at compacted_to again, and removing versions twice does no harm.
   int64_t target_ = 0;  // 0: no walk under way
   Revision next_;
-  std::vector<std::string> removed_;  // in the current step
+  std::vector<Revision> removed_;  // in the current step
+  std::string key_;                // scratch
 };
 
 }  // namespace raftkv::store

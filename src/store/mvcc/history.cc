@@ -6,7 +6,9 @@
 #include <rocksdb/options.h>
 
 #include "common/mutation.h"
+#include "store/engine/iterator.h"
 #include "store/files/rocksdb_status.h"
+#include "store/mvcc/versions_ahead.h"
 #include "store/records/value_record.h"
 #include "store/tables/bounded_iterator.h"
 
@@ -70,9 +72,17 @@ std::optional<HeldHistory::View> HeldHistory::Find(int64_t revision) const {
 StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
                                                 const rocksdb::ReadOptions& options,
                                                 const FamilyHandle& kv, std::string_view key,
-                                                Revision revision, rocksdb::PinnableSlice* bytes) {
+                                                Revision revision, rocksdb::PinnableSlice* bytes,
+                                                size_t likely_bytes) {
   const std::string data_key = DataKey(key, revision);
-  RAFTKV_ASSIGN_OR_RETURN(bool exists, GetRecord(db, options, kv, data_key, bytes));
+  bool exists = false;
+  // The record of a value that is kept apart holds the whole version.
+  if (likely_bytes >= kApartValueBytes) {
+    RAFTKV_ASSIGN_OR_RETURN(exists, GetRecord(db, options, kv, ValueKeyOf(data_key), bytes));
+  }
+  if (!exists) {
+    RAFTKV_ASSIGN_OR_RETURN(exists, GetRecord(db, options, kv, data_key, bytes));
+  }
   if (!exists) return std::optional<KeyVersion>();
   DataRecord record;
   size_t apart_bytes = 0;
@@ -126,11 +136,16 @@ StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const Fami
   const BoundedIterator it(db, kv.get(), RevisionKey({to + 1, 0}), snapshot);
   rocksdb::ReadOptions point;
   point.snapshot = snapshot;
+  point.prefix_same_as_start = true;
   rocksdb::PinnableSlice bytes;
+  std::unique_ptr<rocksdb::Iterator> versions;
+  VersionsAhead* const ahead = request.ahead.get();
+  if (ahead != nullptr) ahead->Begin(request.from, to);
 
   auto changes = std::make_shared<Changes>(request.from, to, 4096);
   changes->has_replaced = true;
   size_t entries = 0;
+  size_t value_bytes = 0;  // of the last put
   int64_t revision_read = request.from;
   for (it->Seek(RevisionKey({request.from, request.from_sub})); it->Valid();
        it->Next(), ++entries) {
@@ -155,9 +170,13 @@ StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const Fami
     // The index says all that there is to know about a deletion.
     std::optional<KeyVersion> version =
         KeyVersion{.key = record.user_key, .mod = revision, .tombstone = true, .value = {}};
-    if (!record.tombstone) {
-      RAFTKV_ASSIGN_OR_RETURN(version,
-                              ReadVersion(db, point, kv, record.user_key, revision, &bytes));
+    const KeyVersion* const known =
+        ahead != nullptr ? ahead->Find(record.user_key, revision) : nullptr;
+    if (known != nullptr) {
+      version = *known;
+    } else if (!record.tombstone) {
+      RAFTKV_ASSIGN_OR_RETURN(
+          version, ReadVersion(db, point, kv, record.user_key, revision, &bytes, value_bytes));
     }
     if (!version) {
       return Status(Code::kCorruption, "kv: the revision index names a version of key \"" +
@@ -165,10 +184,26 @@ StatusOr<std::shared_ptr<const Changes>> ReadHistory(rocksdb::DB* db, const Fami
                                            std::to_string(revision.main) + " that is not there");
     }
     Change& change = changes->list.emplace_back(Change{changes->Keep(*version), record.previous});
-    if (wanted == Wanted::kChange || record.previous.none()) continue;
-    RAFTKV_ASSIGN_OR_RETURN(const std::optional<KeyVersion> replaced,
-                            ReadVersion(db, point, kv, record.user_key, record.previous, &bytes));
-    if (replaced && !replaced->tombstone) change.replaced = changes->Keep(*replaced);
+    if (!record.tombstone) value_bytes = change.version.value.size();
+    if (record.previous.none()) continue;
+    if (wanted == Wanted::kChangeAndReplaced) {
+      // A compaction at the first revision may have removed the versions that it replaced.
+      const KeyVersion* const kept = ahead != nullptr && revision.main > request.from
+                                         ? ahead->Find(record.user_key, record.previous)
+                                         : nullptr;
+      if (kept != nullptr) {
+        version = *kept;
+      } else {
+        RAFTKV_ASSIGN_OR_RETURN(version, ReadVersion(db, point, kv, record.user_key,
+                                                     record.previous, &bytes, value_bytes));
+      }
+      if (version && !version->tombstone) change.replaced = changes->Keep(*version);
+    }
+    if (ahead != nullptr && known == nullptr &&
+        ahead->IsWorthReading(change.version, record.previous)) {
+      if (versions == nullptr) versions = OpenIterator(db, kv.get(), point);
+      ahead->Read(versions.get(), change.version, record.previous);
+    }
   }
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the revision index"));
   return std::shared_ptr<const Changes>(std::move(changes));

@@ -21,6 +21,8 @@
 
 namespace raftkv::store {
 
+class VersionsAhead;
+
 // Says what a reader needs to know about a key's change.
 enum class Wanted : uint8_t { kNothing, kChange, kChangeAndReplaced };
 
@@ -35,6 +37,8 @@ struct HistoryRequest {
   // If set, it ends as soon as a limit is reached, even within a revision.
   bool may_split_revision = false;
   bool may_use_held = false;  // it may read compacted revisions that HeldHistory still has
+  // Speeds up a series of reads, one at a time. May be null.
+  std::shared_ptr<VersionsAhead> ahead = nullptr;
 };
 
 // Keeps history readable across compactions for watches that have yet to read it. A compaction that
@@ -84,10 +88,11 @@ StatusOr<std::vector<CountChange>> ReadCountChanges(rocksdb::DB* db, const Famil
 
 // Reads one version of a key. Returns nothing if it does not exist (any more). The version's views
 // point into `bytes` and `key`. With options that read only memory, a version that is not there
-// gives kUnavailable.
+// gives kUnavailable. A good guess at the size of the value saves a search.
 StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
                                                 const rocksdb::ReadOptions& options,
                                                 const FamilyHandle& kv, std::string_view key,
-                                                Revision revision, rocksdb::PinnableSlice* bytes);
+                                                Revision revision, rocksdb::PinnableSlice* bytes,
+                                                size_t likely_bytes = 0);
 
 }  // namespace raftkv::store

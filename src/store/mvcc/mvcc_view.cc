@@ -43,8 +43,9 @@ KeyRange KeyRange::Of(std::string_view key, std::string_view range_end) {
   return {key, unbounded ? std::string_view() : range_end, range_end.empty(), unbounded};
 }
 
-MvccView MvccView::ForKey(rocksdb::DB* db, FamilyHandle kv) {
+MvccView MvccView::ForKey(rocksdb::DB* db, FamilyHandle kv, bool caches_blocks) {
   MvccView view(db, std::move(kv));
+  view.fills_cache_ = caches_blocks;
   view.PointIterator();
   return view;
 }
@@ -112,6 +113,7 @@ rocksdb::Iterator* MvccView::PointIterator() {
     rocksdb::ReadOptions options = in_memory_ ? InMemoryPointOptions() : PointOptions();
     if (!in_memory_) options.max_skippable_internal_keys = kRemovedRunMax;
     if (snapshot_) options.snapshot = snapshot_->snapshot();
+    options.fill_cache = fills_cache_ || has_scanned_;
     // A write looks for the version that it replaces, which nobody will want again. The index on the
     // way there is worth caching only if many writes must look.
     if (overlay_ != nullptr && live_->mostly_finds()) options.fill_cache = false;
@@ -331,7 +333,9 @@ Status MvccView::GetWithoutValue(std::string_view key, int64_t at,
 Status MvccView::Scan(const KeyRange& range, int64_t at, Values values, const Visitor& visit) {
   if (values != Values::kLoad) return ScanKeys(range, at, values, visit);
   Status loaded = Status::Ok();
-  RAFTKV_RETURN_IF_ERROR(ScanKeys(range, at, values, [&](KeyVersion version) {
+  RAFTKV_RETURN_IF_ERROR(ScanKeys(range, at, values, [&](const KeyVersion& found) {
+    if (found.apart_bytes == 0) return visit(found);
+    KeyVersion version = found;
     loaded = LoadValue(&version);
     return loaded.ok() && visit(version);
   }));

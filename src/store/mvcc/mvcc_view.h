@@ -55,7 +55,7 @@ enum class Values { kLoad, kSome, kSkip };
 class MvccView {
  public:
   // Makes a view for reads of single keys only. The iterator may use the prefix bloom filters.
-  static MvccView ForKey(rocksdb::DB* db, FamilyHandle kv);
+  static MvccView ForKey(rocksdb::DB* db, FamilyHandle kv, bool caches_blocks = true);
   // Makes a view like ForKey, which reads only what is in memory (see missed()).
   static MvccView ForKeyInMemory(rocksdb::DB* db, FamilyHandle kv);
   // Makes a view for any reads. With `live`, the view reads only revisions that were published
@@ -159,7 +159,7 @@ class MvccView {
   bool has_met_large_inline_value_ = false;
   int64_t scanned_at_ = 0;  // the revision of the scan that is under way; 0: none is
   bool is_large_ = false;
-  bool fills_cache_ = true;  // with values that are kept apart
+  bool fills_cache_ = true;  // with a scan's values that are kept apart, or with a get's blocks
   bool in_memory_ = false;
   bool missed_ = false;
   const MayGoOn* may_go_on_ = nullptr;
