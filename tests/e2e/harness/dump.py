@@ -7,6 +7,7 @@ import json
 import subprocess
 
 from harness.cluster import BIN_DIR
+from harness.wait import wait_until
 from harness.workload import Workload
 
 
@@ -52,9 +53,15 @@ def fingerprint(directory):
 
 
 def kill_all_mid_load(cluster, seed, calls=400):
+    def lowest_index():
+        return min(node.status().raftIndex for node in cluster.nodes)
+
+    wanted = lowest_index() + calls // 2
     workload = Workload(cluster, seed, timeout_s=0.5).start()
     try:
         workload.wait_acked(calls)
+        # While the disk stalls, reads alone can make up that number.
+        wait_until(lambda: lowest_index() >= wanted, f"every member has reached index {wanted}", timeout_s=30)
         cluster.kill()
     finally:
         workload.close()
