@@ -5,7 +5,7 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "bench"))
 
-from daily import search
+from daily import search  # noqa: E402
 
 
 def server(limit, cold_steps=0):

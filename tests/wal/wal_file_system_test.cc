@@ -76,7 +76,7 @@ class WalFileSystemTest : public ::testing::Test {
 };
 
 TEST_F(WalFileSystemTest, AKilledNodesFilesEndInZerosThatNobodyCounts) {
-  WriteRecords({std::string(100, 'a'), std::string(70'000, 'b'), "c"});
+  WriteRecords({std::string(70'000, 'a'), std::string(100, 'b'), "c"});
   EXPECT_GT(fs::file_size(newest_), bytes_.size() + 100'000);
   const std::string before = DirectoryFingerprint(db_);
   const auto scan = store::ScanWalFiles(db_);
@@ -115,7 +115,7 @@ TEST_F(WalFileSystemTest, LargeAppendsAreNotFilledAheadOf) {
       ASSERT_TRUE(file->Append(std::string(bytes, 'a'), IOOptions(), nullptr).ok());
     }
   };
-  append(200'000, 10);  // the first MiB was filled before that was known
+  append(200'000, 10);  // the first piece was filled before that was known
   EXPECT_EQ(fs::file_size(path), size);
   append(1000, 3000);
   EXPECT_GT(fs::file_size(path), size);
