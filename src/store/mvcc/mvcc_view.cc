@@ -232,6 +232,7 @@ StatusOr<bool> MvccView::SeekValue(KeyVersion* version) {
     values_.reset();
   }
   rocksdb::Iterator* const it = ValueIterator();
+  sought_.clear();
   // Values are in the order of their stubs. A step is cheapest, but loads what it finds.
   const bool is_next = std::exchange(stubs_passed_, 0) == 1 && it == values_.get();
   rocksdb::Status status;
@@ -305,7 +306,9 @@ Status MvccView::FindOnDisk(std::string_view key, int64_t at, std::optional<KeyV
   AppendDataPrefix(&target_, key);
   AppendInvertedRevision(&target_, LastOf(at));
   rocksdb::Iterator* it = PointIterator();
-  it->Seek(target_);
+  // A transaction mostly writes the key that it has just compared, so one seek serves both.
+  if (target_ != sought_) it->Seek(target_);
+  if (overlay_ != nullptr) sought_ = target_;
   if (!it->Valid()) {
     const rocksdb::Status status = it->status();
     missed_ = in_memory_ && status.IsIncomplete();

@@ -177,6 +177,7 @@ class MvccView {
   std::unique_ptr<rocksdb::Iterator> scan_;
   std::unique_ptr<rocksdb::Iterator> values_;
   std::string target_;  // scratch
+  std::string sought_;  // on the apply thread: the target of the seek from which `point_` has not moved
   std::string value_;   // the last one that did not come from an iterator
 };
 
