@@ -132,11 +132,13 @@ void ApplyLoop::Run() {
       const Clock::time_point now = Clock::now();
       const KeyWrites writes = store_->key_writes();
       pacer.OnWrites(writes.puts + writes.deletes, now);
-      // A client waits for the compaction, or a rewrite does.
+      // A client or a defragmentation waits for the compaction, or the disk is nearly full.
       if (!compacted_waiters_.empty() || compaction_limit_.has_room) pacer.Hurry();
       if (now >= pacer.next_step()) {
+        const int64_t before = store_->applied().compacted_to;
         store_->CompactStep(pacer.StepVersions(now));
-        pacer.OnStep(now, Clock::now());
+        const auto revisions = static_cast<size_t>(store_->applied().compacted_to - before);
+        pacer.OnStep(now, Clock::now(), revisions);
       }
     }
     if (move_budget_ > 0) MoveSomeValues();

@@ -21,6 +21,7 @@ class CompactionPacer {
   // Takes the number of keys that were put or deleted since the start.
   void OnWrites(uint64_t total, Time now) {
     if (total != writes_) busy_until_ = now + kBusyFor;
+    owed_ = std::min<uint64_t>(owed_ + kVersionsPerWrite * (total - writes_), versions_max_);
     writes_ = total;
   }
 
@@ -29,14 +30,16 @@ class CompactionPacer {
 
   // A step is due sooner if the writes would otherwise outrun the compaction.
   Time next_step() const {
-    return owed() >= short_step() ? Time() : std::min(paused_until_, busy_until_);
+    return owed_ >= short_step() ? Time() : std::min(paused_until_, busy_until_);
   }
   size_t StepVersions(Time now) const {
-    return now < busy_until_ ? std::clamp(owed(), short_step(), versions_max_) : versions_max_;
+    return now < busy_until_ ? std::max(owed_, short_step()) : versions_max_;
   }
-  void OnStep(Time begin, Time end) {
+  // Takes the number of revisions that the step has passed. With long keys, a step ends early, and
+  // the rest is still owed.
+  void OnStep(Time begin, Time end, size_t revisions) {
     paused_until_ = end + kPauseFactor * (end - begin);
-    writes_at_step_ = writes_;
+    owed_ -= std::min(owed_, revisions);
   }
 
  private:
@@ -44,12 +47,11 @@ class CompactionPacer {
   static constexpr int kPauseFactor = 7;
   static constexpr size_t kVersionsPerWrite = 2;
 
-  size_t owed() const { return kVersionsPerWrite * (writes_ - writes_at_step_); }
   size_t short_step() const { return (versions_max_ + 3) / 4; }
 
   const size_t versions_max_;
   uint64_t writes_ = 0;
-  uint64_t writes_at_step_ = 0;
+  size_t owed_ = 0;  // versions to remove, to keep ahead of the writes
   Time busy_until_;
   Time paused_until_;
 };

@@ -214,7 +214,7 @@ TEST(CompactionPacer, PausesOnlyWhileClientsWriteAndNeverFallsBehindThem) {
   using std::chrono::milliseconds;
   const CompactionPacer::Time start(std::chrono::hours(1));
   CompactionPacer pacer(1000);
-  pacer.OnStep(start - milliseconds(1), start);
+  pacer.OnStep(start - milliseconds(1), start, 1000);
   EXPECT_LE(pacer.next_step(), start);
   EXPECT_EQ(pacer.StepVersions(start), 1000u);
 
@@ -225,7 +225,11 @@ TEST(CompactionPacer, PausesOnlyWhileClientsWriteAndNeverFallsBehindThem) {
   EXPECT_LE(pacer.next_step(), start);
   EXPECT_EQ(pacer.StepVersions(start), 600u);
 
-  pacer.OnStep(start - milliseconds(500), start);
+  pacer.OnStep(start - milliseconds(1), start, 16);
+  EXPECT_LE(pacer.next_step(), start) << "long keys have ended that step early";
+  EXPECT_EQ(pacer.StepVersions(start), 584u);
+
+  pacer.OnStep(start - milliseconds(500), start, 584);
   EXPECT_EQ(pacer.next_step(), start + milliseconds(20)) << "the writes have ended by then";
   pacer.Hurry();
   EXPECT_LE(pacer.next_step(), start);
