@@ -341,6 +341,7 @@ def test_kubernetes_measures_every_row_and_removes_its_data(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.deadline(150)
 def test_day_goes_through_every_phase_and_removes_its_data(tmp_path):
     out = script("day", "--scale=0.002", "--alone", "--only=day", "--seconds=3", "--dir", tmp_path,
                  "--out", tmp_path / "out")
