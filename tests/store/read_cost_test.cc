@@ -322,6 +322,25 @@ TEST_F(ReadCostTest, JumpingOverDeletedKeysNeverMissesALiveOne) {
   EXPECT_GT(jumps, given != nullptr ? -1 : 5);
 }
 
+TEST_F(ReadCostTest, ACompareAndItsPutShareOneSeek) {
+  PutMany("p/", 3);
+  node_.Restart();  // The index of live keys forgets them.
+  const auto seeks_of = [this](CommandType type, const google::protobuf::MessageLite& request) {
+    rocksdb::SetPerfLevel(rocksdb::PerfLevel::kEnableCount);
+    rocksdb::get_perf_context()->Reset();
+    EXPECT_TRUE(node_.Apply(type, request).status.ok());
+    return rocksdb::get_perf_context()->seek_child_seek_count;
+  };
+  node_.Put(Numbered("p/", 0), "the first write after a start may read more");
+  const uint64_t plain = seeks_of(CommandType::kPut, PutOf(Numbered("p/", 1), "w"));
+  ASSERT_GT(plain, 0u);
+  const auto txn = Proto<etcdserverpb::TxnRequest>(R"(
+      compare { key: "p/1000002" target: MOD mod_revision: 4 }
+      success { request_put { key: "p/1000002" value: "w" } })");
+  EXPECT_EQ(seeks_of(CommandType::kTxn, txn), plain);
+  EXPECT_EQ(node_.Get("p/1000002").value().kvs(0).version(), 2);
+}
+
 // Reads the history from `from` on in short steps, as a watch does, and describes each change.
 std::vector<std::string> HistoryFrom(KvStore* store, int64_t from,
                                      std::shared_ptr<VersionsAhead> ahead) {
