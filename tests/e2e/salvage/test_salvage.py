@@ -96,7 +96,8 @@ def test_a_lost_index_or_footer_costs_nothing(node):
     truth = truth_of(node.client)
     node.kill()
     for table in node.db_dir.glob("*.sst"):
-        overwrite(table, table.stat().st_size - 800, bytes(800))
+        # The kill may have hit a merge, whose table is still empty.
+        overwrite(table, max(table.stat().st_size - 800, 0), bytes(800))
     assert Outcome(truth, node.data_dir).code == 0
     next(node.db_dir.glob("MANIFEST-*")).unlink()
     assert Outcome(truth, node.data_dir).found == truth
