@@ -144,7 +144,7 @@ class Inspector {
     }
     facts_.contents = damage.ok() ? Contents::kSound : Contents::kDamaged;
     if (facts_.fault.ok()) facts_.fault = damage;
-    // A merge would end a damaged member, whose vote may be needed until it is its turn to heal.
+    // Merges are of no use to a member that is about to be healed.
     const bool awaits_healing = !damage.ok() && facts_.membership.All().size() >= 3;
     if (!is_suspect) return Status::Ok();
     if (!awaits_healing) return Open(/*merges=*/true).status();

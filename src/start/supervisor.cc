@@ -13,7 +13,7 @@
 namespace raftkv::start {
 namespace {
 
-// A merge that meets damage ends the process without a note, and does so again soon after the next
+// A write that meets damage ends the process without a note, and does so again soon after the next
 // start. Such a run must not count as sound, or no start would ever look for the damage.
 constexpr int64_t kSoundAfterMs = 600'000;
 constexpr int64_t kHealRetryMs = 1000;

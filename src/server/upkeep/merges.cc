@@ -52,6 +52,8 @@ void Merges::Step() {
     results.swap(results_);
     facts_.is_requested = request_.has_value();
   }
+  if (!state_->NoteDamage(executor_.TakeDamage()).ok())
+    LogWarning("the tables of the applied state are not merged until this member is healed");
   const store::AppliedRecord applied = state_->applied();
   facts_.now = threads_->Now();
   facts_.is_disk_full = space_->level() == DiskSpace::kFull;

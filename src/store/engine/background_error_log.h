@@ -6,20 +6,24 @@
 #include <rocksdb/listener.h>
 
 #include "common/log.h"
+#include "store/engine/engine_options.h"
 
 namespace raftkv::store {
 
 class BackgroundErrorLog : public rocksdb::EventListener {
  public:
+  // With a MergeGuard, somebody hears of the damage that an automatic merge of kv meets.
+  explicit BackgroundErrorLog(bool has_merge_guard) : has_merge_guard_(has_merge_guard) {}
+
   // CompactFiles does not call OnCompactionCompleted. Its caller sets this during the call.
   static void SetCallerGetsError(bool gets_error) { caller_gets_error_ = gets_error; }
 
-  // A defragmentation that meets a damaged block has changed nothing, and its caller gets the error.
-  // It must not end a node that can still serve its other keys. RocksDB makes both calls on the
-  // compaction's thread.
+  // A merge that meets a damaged block has changed nothing. If somebody gets the error, it must not end
+  // a node that can still vote and serve its other keys. RocksDB makes both calls on the merge's thread.
   void OnCompactionCompleted(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) override {
     caller_gets_error_ = info.status.IsCorruption() &&
-                         info.compaction_reason == rocksdb::CompactionReason::kManualCompaction;
+                         (info.compaction_reason == rocksdb::CompactionReason::kManualCompaction ||
+                          (has_merge_guard_ && ParseKvFamilyName(info.cf_name)));
   }
   void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* status) override {
     // A merge that was stopped for lack of room has changed nothing either.
@@ -42,6 +46,7 @@ class BackgroundErrorLog : public rocksdb::EventListener {
 
  private:
   static inline thread_local bool caller_gets_error_ = false;
+  const bool has_merge_guard_;
 };
 
 }  // namespace raftkv::store

@@ -293,7 +293,7 @@ Status Engine::OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOp
   kv_memtable_bytes_ = options.kv_memtable_bytes;
   log_memtable_bytes_ = options.log_memtable_bytes;
   rocksdb::DBOptions with_listener = db_options;
-  with_listener.listeners.push_back(std::make_shared<BackgroundErrorLog>());
+  with_listener.listeners.push_back(std::make_shared<BackgroundErrorLog>(merge_guard_ != nullptr));
   if (options.has_log_writer) {
     // It comes after the listener above, which clears the errors that do no harm.
     write_room_ = std::make_shared<WriteRoom>(options.kv_memtable_bytes);

@@ -1,4 +1,5 @@
-// Stops a merge that RocksDB runs on its own threads before it fills the disk.
+// Stops a merge that RocksDB runs on its own threads before it fills the disk, and notes one that has met
+// damage.
 //
 // A merge writes its output before it deletes its input, and clients go on writing meanwhile. So no
 // check at its beginning can tell whether it fits. What happens after a stop is up to
@@ -8,6 +9,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <mutex>
 #include <utility>
 
 #include <rocksdb/listener.h>
@@ -24,8 +26,13 @@ class MergeGuard : public rocksdb::EventListener {
   MergeGuard(uint64_t reserve_bytes, bool allows_merges)
       : reserve_bytes_(std::max<uint64_t>(reserve_bytes, 1)), allows_merges_(allows_merges) {}
 
-  // Returns false if the start has found damage, at which a merge would end the process.
+  // Returns false if the start or an automatic merge has found damage, at which merges would fail.
   bool allows_merges() const { return allows_merges_; }
+  // Returns the damage that an automatic merge has met since the last call, or OK.
+  rocksdb::Status TakeDamage() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(damage_, rocksdb::Status::OK());
+  }
 
   // Sets how much the merges of CompactRange leave free.
   void SetFloor(uint64_t bytes) { floor_bytes_ = bytes; }
@@ -54,8 +61,12 @@ class MergeGuard : public rocksdb::EventListener {
   }
   void OnCompactionCompleted(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) override {
     keep_free_ = 0;
-    if (info.status.IsCompactionTooLarge() && ParseKvFamilyName(info.cf_name)) {
+    if (!ParseKvFamilyName(info.cf_name)) return;
+    if (info.status.IsCompactionTooLarge()) {
       stopped_bytes_ = std::max<uint64_t>(info.stats.total_input_bytes, 1);
+    } else if (info.status.IsCorruption() && is_automatic_ && allows_merges_.exchange(false)) {
+      const std::lock_guard lock(mutex_);
+      damage_ = info.status;
     }
   }
 
@@ -63,9 +74,11 @@ class MergeGuard : public rocksdb::EventListener {
   static inline thread_local bool is_automatic_ = false;
   static inline thread_local uint64_t keep_free_ = 0;
   const uint64_t reserve_bytes_;
-  const bool allows_merges_;
+  std::atomic<bool> allows_merges_;
   std::atomic<uint64_t> floor_bytes_{0};
   std::atomic<uint64_t> stopped_bytes_{0};
+  std::mutex mutex_;
+  rocksdb::Status damage_;
 };
 
 }  // namespace raftkv::store

@@ -106,6 +106,11 @@ void MergeExecutor::Look(MergeFacts* facts) {
   if (std::get<MergeSettings>(applied_).is_paused) (void)engine_->DeleteUnusedFiles();
 }
 
+Status MergeExecutor::TakeDamage() {
+  MergeGuard* const guard = engine_->merge_guard();
+  return guard == nullptr ? Status::Ok() : FromRocksDb(guard->TakeDamage(), "merging tables");
+}
+
 Status MergeExecutor::Apply(const MergeSettings& settings) {
   const FamilyHandle kv = engine_->kv();
   const std::tuple wanted(kv->GetName(), settings);

@@ -21,6 +21,8 @@ class MergeExecutor {
 
   // Brings its part of `facts` up to date. Pass the same object each time, with `now` set.
   void Look(MergeFacts* facts);
+  // Returns the damage that one of RocksDB's own merges has met since the last call. Apply pauses them.
+  Status TakeDamage();
   // Costs nothing unless the settings or the family have changed.
   Status Apply(const MergeSettings& settings);
   // Takes as long as the merge, unless `canceled` is set meanwhile.

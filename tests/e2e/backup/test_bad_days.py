@@ -206,8 +206,7 @@ def test_members_with_tls_and_logins_heal(make_cluster, tmp_path):
     node.start()
 
     def has_healed():
-        if not node.running:  # a merge has met the damage too, which ends the process
-            node.start()
+        assert node.running
         auth.outcome(values, node)
         return len(list(node.data_dir.glob("set-aside.2*"))) == 2
     wait_until(has_healed, "a failed read has made it heal", 40, poll_s=0.1)

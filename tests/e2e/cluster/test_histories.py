@@ -254,6 +254,28 @@ def flip_a_bit(node):
     table.write_bytes(content)
 
 
+def test_a_merge_that_meets_damage_reports_it_and_the_member_goes_on(make_cluster):
+    (node,) = make_cluster(1).start().nodes
+    rng = random.Random(1)
+    for i in range(200):
+        node.client.put(b"large/%03d" % i, rng.randbytes(500))
+    node.stop()
+    flip_a_bit(node)
+    node.start().wait_ready()
+
+    def has_merged():
+        # After a read, RocksDB copies a table of the last level to clear its sequence numbers.
+        node.client.put(b"other", b"v")
+        node.client.range(b"other", b"p")
+        return "not merged until this member is healed" in node.log_text()
+    wait_until(has_merged, "a merge has met the damage", 30, poll_s=0.1)
+    assert "so heal it (raftkvctl member heal): merging tables" in node.log_text()
+    node.client.put(b"later", b"v")
+    assert node.client.get(b"later") == b"v"
+    node.stop()
+    assert node.process.returncode == 0
+
+
 @pytest.mark.parametrize("found_by", ["a list", "the start"])
 def test_two_damaged_members_take_turns(make_cluster, found_by):
     cluster = make_cluster(3, heal="true").start()
@@ -273,8 +295,7 @@ def test_two_damaged_members_take_turns(make_cluster, found_by):
 
     def have_healed():
         for node in damaged:
-            if not node.running:  # a merge has met the damage, which ends the process
-                node.start()
+            assert node.running
             auth.outcome(values, node)
         return set_aside(cluster) == damaged
     wait_until(have_healed, "both have healed", 90, poll_s=0.1)
