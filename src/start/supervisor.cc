@@ -13,8 +13,9 @@
 namespace raftkv::start {
 namespace {
 
-// A write that meets damage ends the process without a note, and does so again soon after the next
-// start. Such a run must not count as sound, or no start would ever look for the damage.
+// A write, a compaction or a merge of the log that meets damage ends the process without a note, and
+// does so again soon after the next start. Such a run must not count as sound, or no start would ever
+// look for the damage.
 constexpr int64_t kSoundAfterMs = 600'000;
 constexpr int64_t kHealRetryMs = 1000;
 // Lost members that come back together may elect a leader just before they hear of a recovery. That

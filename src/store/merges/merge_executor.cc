@@ -113,13 +113,14 @@ Status MergeExecutor::TakeDamage() {
 
 Status MergeExecutor::Apply(const MergeSettings& settings) {
   const FamilyHandle kv = engine_->kv();
-  const std::tuple wanted(kv->GetName(), settings);
+  const bool is_paused = settings.is_paused || !AllowsMerges(*engine_);
+  std::tuple wanted(kv->GetName(), settings);
+  std::get<MergeSettings>(wanted).is_paused = is_paused;
   if (std::exchange(applied_, wanted) == wanted) return Status::Ok();
   const auto limit = [&](int usual) {
     return std::to_string(settings.may_stall_writes ? usual + engine_->spare_level0_tables()
                                                     : 1'000'000);
   };
-  const bool is_paused = settings.is_paused || !AllowsMerges(*engine_);
   const rocksdb::Status status = engine_->db()->SetOptions(
       kv.get(), {{"disable_auto_compactions", is_paused ? "true" : "false"},
                  {"compression_per_level",

@@ -270,6 +270,11 @@ def test_a_merge_that_meets_damage_reports_it_and_the_member_goes_on(make_cluste
         return "not merged until this member is healed" in node.log_text()
     wait_until(has_merged, "a merge has met the damage", 30, poll_s=0.1)
     assert "so heal it (raftkvctl member heal): merging tables" in node.log_text()
+
+    def are_merges_paused():
+        newest = max(node.db_dir.glob("OPTIONS-*[0-9]"))
+        return "disable_auto_compactions=true" in newest.read_text().partition('[CFOptions "kv')[2]
+    wait_until(are_merges_paused, "RocksDB no longer repeats the merge", 10, poll_s=0.1)
     node.client.put(b"later", b"v")
     assert node.client.get(b"later") == b"v"
     node.stop()
