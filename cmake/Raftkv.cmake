@@ -29,6 +29,14 @@ else()
   set(RAFTKV_FILES_PER_UNIT 8)  # parts of the same units, so that no other names collide
 endif()
 
+if(RAFTKV_FAST)
+  # Leaves out the debug checks in protobuf's and Abseil's headers. RAFTKV_CHECK stays.
+  add_compile_definitions(NDEBUG)
+  # Our large units use up g++'s budget for inlining, after which it calls even string_view::substr.
+  add_compile_options(-fno-plt
+    "$<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=200;--param=early-inlining-insns=14>")
+endif()
+
 # The options for code that runs seldom and takes long to optimize.
 set(RAFTKV_COLD_CODE $<$<CONFIG:Release>:-O1>)
 # The same for tools, except in the build for packages and benchmarks.
