@@ -5,10 +5,10 @@
 
 namespace raftkv::store {
 
-Status DecodeVersionAt(const rocksdb::Iterator& it, Revision revision, KeyVersion* out) {
+Status DecodeVersion(std::string_view data_key, std::string_view bytes, Revision revision,
+                     KeyVersion* out) {
   DataRecord record;
-  RAFTKV_RETURN_IF_ERROR(DecodeVersionOrStub(it.key().ToStringView(), it.value().ToStringView(),
-                                             &record, &out->apart_bytes));
+  RAFTKV_RETURN_IF_ERROR(DecodeVersionOrStub(data_key, bytes, &record, &out->apart_bytes));
   out->mod = revision;
   out->tombstone = record.tombstone;
   out->create_revision = record.create_revision;
@@ -38,18 +38,17 @@ Status MvccView::Cursor::ScanDisk(std::string_view begin, std::string_view end) 
   target_ = DataPrefix(begin);
   is_done_with_key_ = false;
   RAFTKV_RETURN_IF_ERROR(Seek());
-  for (size_t dead_keys = 0; it_->Valid();) {
-    const std::string_view key = it_->key().ToStringView();
+  for (size_t dead_keys = 0; !data_key_.empty();) {
     Revision revision;
-    RAFTKV_RETURN_IF_ERROR(DecodeDataKey(key, &user_key_, &revision));
-    prefix_.assign(DataPrefixOf(key));
+    RAFTKV_RETURN_IF_ERROR(DecodeDataKey(data_key_, &user_key_, &revision));
+    prefix_.assign(DataPrefixOf(data_key_));
     is_done_with_key_ = false;
-    RAFTKV_RETURN_IF_ERROR(view_->AddWork(it_->value().size()));
+    RAFTKV_RETURN_IF_ERROR(view_->AddWork(record_.size()));
     bool has_version = true;
     if (revision.main > at()) {
       RAFTKV_ASSIGN_OR_RETURN(has_version, SeekVersion(&revision));
     }
-    if (has_version) RAFTKV_RETURN_IF_ERROR(DecodeVersionAt(*it_, revision, &version_));
+    if (has_version) RAFTKV_RETURN_IF_ERROR(DecodeVersion(data_key_, record_, revision, &version_));
     if (has_version && !version_.tombstone) {
       if (version_.value.size() >= kApartValueBytes) view_->has_met_large_inline_value_ = true;
       version_.key = user_key_;
@@ -63,6 +62,15 @@ Status MvccView::Cursor::ScanDisk(std::string_view begin, std::string_view end) 
   return Status::Ok();
 }
 
+// Must follow each move of the iterator. Returns whether it is at a record.
+bool MvccView::Cursor::Land() {
+  data_key_ = {};
+  if (!it_->Valid()) return false;
+  data_key_ = it_->key().ToStringView();
+  record_ = it_->value().ToStringView();
+  return true;
+}
+
 // Prefixes end with 01, and no key continues one: 02 is behind every version of the key.
 void MvccView::Cursor::AimBehindKey() {
   target_ = prefix_;
@@ -72,20 +80,20 @@ void MvccView::Cursor::AimBehindKey() {
 Status MvccView::Cursor::Seek() {
   view_->stubs_passed_ += 2;
   it_->Seek(target_);
-  return it_->Valid() ? Status::Ok() : PassRemovedRecords();
+  return Land() ? Status::Ok() : PassRemovedRecords();
 }
 
 Status MvccView::Cursor::Step() {
   it_->Next();
-  if (!it_->Valid()) return PassRemovedRecords();
-  if (IsStub(it_->value().ToStringView())) ++view_->stubs_passed_;
+  if (!Land()) return PassRemovedRecords();
+  if (IsStub(record_)) ++view_->stubs_passed_;
   return Status::Ok();
 }
 
 // Goes on from where RocksDB has given up, until the iterator is at a record or at its end.
 Status MvccView::Cursor::PassRemovedRecords() {
   std::string user_key;
-  while (!it_->Valid() && it_->status().IsIncomplete()) {
+  while (!Land() && it_->status().IsIncomplete()) {
     RAFTKV_RETURN_IF_ERROR(
         FromRocksDb(it_->GetProperty("rocksdb.iterator.internal-key", &target_), "kv: scan"));
     CountDead(kRemovedRunMax);
@@ -114,7 +122,7 @@ StatusOr<bool> MvccView::Cursor::SeekVersion(Revision* revision) {
       RAFTKV_RETURN_IF_ERROR(Seek());
     }
     if (!AtKey()) return false;
-    *revision = DataKeyRevision(it_->key().ToStringView());
+    *revision = DataKeyRevision(data_key_);
   }
   return true;
 }

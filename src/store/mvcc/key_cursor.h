@@ -14,8 +14,12 @@
 
 namespace raftkv::store {
 
-// Decodes the record at `it`, which must be at a data key of `revision`. Does not set `out->key`.
-Status DecodeVersionAt(const rocksdb::Iterator& it, Revision revision, KeyVersion* out);
+// Decodes the record under a data key of `revision`. Does not set `out->key`.
+Status DecodeVersion(std::string_view data_key, std::string_view bytes, Revision revision,
+                     KeyVersion* out);
+inline Status DecodeVersionAt(const rocksdb::Iterator& it, Revision revision, KeyVersion* out) {
+  return DecodeVersion(it.key().ToStringView(), it.value().ToStringView(), revision, out);
+}
 
 // On disk, any number of dead records may lie between two live keys: old versions, tombstones, and
 // the markers that RocksDB keeps for removed records. The cursor pauses after every few hundred, to
@@ -38,7 +42,8 @@ class MvccView::Cursor final : public LiveWalk {
   Status FindOnDisk(std::string_view key, std::optional<KeyVersion>* found) override;
   Status Prepare(KeyVersion* version, const LivePiece& piece) override;
 
-  bool AtKey() const { return it_->Valid() && it_->key().starts_with(prefix_); }
+  bool AtKey() const { return data_key_.starts_with(prefix_); }
+  bool Land();
   void AimBehindKey();
   Status Seek();
   Status Step();
@@ -49,6 +54,9 @@ class MvccView::Cursor final : public LiveWalk {
 
   MvccView* const view_;
   rocksdb::Iterator* it_ = nullptr;
+  // What `it_` is at, because asking it takes a virtual call each time. The key is empty at the end.
+  std::string_view data_key_;
+  std::string_view record_;
   std::string prefix_;  // of the key the cursor is at
   std::string user_key_;
   std::string target_;  // of the next seek
