@@ -201,6 +201,26 @@ TEST(MergePlannerTest, AllTablesAreMergedAtOnceIfOneIsTooLargeToCopy) {
   EXPECT_EQ(orders.answer.value().code(), Code::kResourceExhausted);
 }
 
+TEST(MergePlannerTest, MarkersGatherOnlyDuringALongCompactionOfAStoreThatFitsOneMerge) {
+  store::MergePlanner planner({});
+  store::MergeFacts facts = FactsOfAnEmptyStore();
+  const auto gathers = [&](int64_t revisions, uint64_t table_mib, uint64_t free_mib) {
+    facts.now += std::chrono::seconds(6);
+    facts.compact_revision = revisions;
+    facts.kv.size = table_mib << 20;
+    facts.free_bytes = free_mib << 20;
+    return planner.Step(facts).settings.level_base_bytes > 256 << 20;
+  };
+  EXPECT_FALSE(gathers(400'000, 100, 100'000)) << "its markers fit a memtable";
+  EXPECT_FALSE(gathers(1'000'000, 2000, 100'000)) << "it removes little of the store";
+  EXPECT_FALSE(gathers(9'000'000, 3000, 100'000)) << "one merge would take too long";
+  EXPECT_TRUE(gathers(9'000'000, 2000, 100'000));
+  EXPECT_FALSE(gathers(9'000'000, 2000, 7000)) << "the disk has filled up";
+  EXPECT_TRUE(gathers(9'000'000, 2000, 100'000));
+  for (const int64_t left : {20, 10, 0}) EXPECT_TRUE(gathers(left, 2000, 100'000));
+  EXPECT_FALSE(gathers(0, 2000, 100'000)) << "it has left nothing to free";
+}
+
 TEST(MergePlannerTest, TablesFitTheReserveUnlessThereWouldBeTooMany) {
   const auto table_mib = [](uint64_t reserve_mib, uint64_t store_mib) {
     store::MergeFacts facts = FactsOfAnEmptyStore();

@@ -1,7 +1,6 @@
 #include "store/merges/merge_planner.h"
 
 #include <algorithm>
-#include <bit>
 #include <utility>
 
 #include "common/events/events.h"
@@ -18,20 +17,13 @@ using std::chrono::seconds;
 
 constexpr seconds kRewriteRestMin(5);
 constexpr uint64_t kBlobGrowthMebibytes = 128;
+// A merge of all tables occupies level 0, so it must end before new flushes have filled that.
+constexpr uint64_t kOneMergeMebibytesMax = 2048;
 constexpr size_t kFlushesBetweenSteps = 6;  // an upper estimate
 
 bool HasMuchGarbage(const StateSize& size) {
   return static_cast<double>(size.Bytes() - size.BytesInUse()) >
          kGarbageShareMax * static_cast<double>(size.Bytes());
-}
-
-// The disk may fill up at any time, and then the reserve must hold the copy of a table. But a large
-// store must not have too many tables.
-uint64_t TableBytesMax(const MergeOptions& options, const MergeFacts& facts) {
-  const uint64_t usual = kKvFileMebibytes * options.mebibyte;
-  if (options.reserve_bytes == 0) return usual;
-  const uint64_t least = std::bit_floor((facts.kv.size + facts.kv.blob_file_size) / 512);
-  return std::clamp(std::max(options.reserve_bytes / 4, least), usual / 8, usual);
 }
 
 }  // namespace
@@ -54,6 +46,7 @@ MergeOrders MergePlanner::Step(const MergeFacts& facts) {
   MergeOrders orders;
   resumes_compaction_ = resumes_compaction_ && facts.is_compacting();
   LookForQuiet(facts);
+  LookForLongCompaction(facts);
   const bool is_merging = is_running_[MergeJob::kMain] || is_running_[MergeJob::kJoin];
   if (!is_merging) {
     if (!rewrite_) LookForGarbage(facts);
@@ -125,6 +118,26 @@ void MergePlanner::LookForQuiet(const MergeFacts& facts) {
   quiet_sequence_ = facts.sequence;
 }
 
+// RocksDB would merge each table of deletion markers at once, and copy the markers from level to level. If a
+// compaction removes much of the store, it is cheaper to gather them in level 0. The rewrite then drops
+// them in one merge of all tables.
+void MergePlanner::LookForLongCompaction(const MergeFacts& facts) {
+  constexpr uint64_t kMarkerBytesPerRevision = 128;  // in a memtable
+  constexpr uint64_t kTableBytesPerRevisionMax = 512;
+  const auto revisions = static_cast<uint64_t>(facts.compact_revision - facts.compacted_to);
+  const bool is_long = facts.is_compacting() &&
+                       revisions >= std::max(options_.memtable_bytes / kMarkerBytesPerRevision,
+                                             facts.kv.size / kTableBytesPerRevisionMax);
+  // The wait afterwards lets the rewrite become due.
+  if (is_long || (gathers_markers_until_ && (facts.is_compacting() || rewrite_)))
+    gathers_markers_until_ = facts.now + 2 * kRewriteRestMin;
+  const bool fits =
+      !IsCompactionLimited(options_, facts) &&
+      facts.kv.size <= std::min(kOneMergeMebibytesMax * options_.mebibyte,
+                                BytesAbove(facts.free_bytes, options_.reserve_bytes) / 4);
+  if (!fits || facts.now > gathers_markers_until_) gathers_markers_until_.reset();
+}
+
 void MergePlanner::LookForGarbage(const MergeFacts& facts) {
   if (facts.now < next_look_at_ || facts.is_damaged) return;
   next_look_at_ = facts.now + seconds(1);
@@ -174,7 +187,7 @@ bool MergePlanner::IsRewriteDue(const MergeFacts& facts) const {
 
 void MergePlanner::StepRewrite(const MergeFacts& facts, MergeOrders* orders) {
   constexpr int kRestFactor = 10;
-  Begin(rewrite_->Next(facts), orders);
+  Begin(rewrite_->Next(facts, gathers_markers_until_.has_value()), orders);
   if (!rewrite_->result()) return;
   const Status status = *rewrite_->result();
   const Time::duration took = facts.now - began_at_;
@@ -203,6 +216,7 @@ void MergePlanner::StepRewrite(const MergeFacts& facts, MergeOrders* orders) {
         facts.now + std::max<Time::duration>(kRewriteRestMin, kRestFactor * took);
   }
   rewrite_.reset();
+  gathers_markers_until_.reset();
 }
 
 // RocksDB's own merges stay on, and take over whenever these are left out or fall behind.
@@ -238,21 +252,13 @@ std::optional<MergeJob> MergePlanner::NextTierJob(const MergeFacts& facts) {
     plan = PlanJoinForReads(sizes);
   }
   if (plan.action == TierPlan::Action::kWait) return std::nullopt;
-  MergeJob job{.keep_free_bytes = options_.reserve_bytes};
   if (plan.action == TierPlan::Action::kJoin) {
-    job.lane = MergeJob::kJoin;
+    MergeJob job{.lane = MergeJob::kJoin, .keep_free_bytes = options_.reserve_bytes};
     for (size_t i = 0; i < plan.count; ++i) job.tables.push_back(level0.files[plan.first + i].name);
     return job;
   }
-  for (const rocksdb::LevelMetaData& level : facts.kv.levels) {
-    for (const auto& table : level.files) {
-      if (table.being_compacted) return std::nullopt;
-      job.tables.push_back(table.name);
-    }
-  }
-  job.level = last.level;
-  job.table_bytes_max = TableBytesMax(options_, facts);
-  merged_ = job.tables;
+  std::optional<MergeJob> job = MergeOfAllTables(options_, facts);
+  if (job) merged_ = job->tables;
   return job;
 }
 
@@ -324,13 +330,16 @@ MergeSettings MergePlanner::ChooseSettings(const MergeFacts& facts) {
   // With smaller files than this, a large store would have too many of them.
   const uint64_t least = 8 * options_.mebibyte;
   const uint64_t tier_bytes = halvings == 0 ? tier_bytes_ : 0;
+  // RocksDB takes tables with many markers to be several times as large as they are.
+  const uint64_t level0_bytes =
+      gathers_markers_until_ ? 8 * kOneMergeMebibytesMax * options_.mebibyte : tier_bytes;
   return {.is_paused = is_paused,
           .may_stall_writes = may_stall_writes_,
           // Deletions are written into the reserve, and must leave room there for merging them.
           .compresses_all = facts.is_disk_full,
           .level0_trigger = halved(tier_bytes > 0 ? kTierLevel0Trigger : kLevel0Trigger, 2),
           .level_base_bytes =
-              halved(std::max(kLevelBaseMemtables * options_.memtable_bytes, tier_bytes), least),
+              halved(std::max(kLevelBaseMemtables * options_.memtable_bytes, level0_bytes), least),
           .merge_bytes = halved(merge_bytes, least),
           .file_bytes = std::min(halved(file_bytes, least), TableBytesMax(options_, facts))};
 }

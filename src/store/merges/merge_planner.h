@@ -4,7 +4,8 @@
 // - when the tables of a large store are merged in tiers instead (tier_plan.h)
 // - when a node with few writes joins its newest tables, to speed up reads
 // - when the applied state is rewritten, to free space (rewrite.h)
-// - when a compaction waits for that, because its deletion markers would fill the disk
+// - when the deletion markers of a long compaction wait in level 0 for that
+// - when a compaction waits for a rewrite, because its deletion markers would fill the disk
 // - when the log's small tables are joined, and its deleted entries dropped
 //
 // It has no threads, clock or I/O. The simulator runs it on disks that fill up (sim/filling).
@@ -62,6 +63,7 @@ class MergePlanner {
 
   void Begin(std::optional<MergeJob> job, MergeOrders* orders);
   void LookForQuiet(const MergeFacts& facts);
+  void LookForLongCompaction(const MergeFacts& facts);
   void LookForGarbage(const MergeFacts& facts);
   bool IsRewriteDue(const MergeFacts& facts) const;
   void StepRewrite(const MergeFacts& facts, MergeOrders* orders);
@@ -86,6 +88,7 @@ class MergePlanner {
   uint64_t blob_bytes_in_use_ = 0;  // after the last rewrite
   uint64_t moved_bytes_ = 0;        // at the last look
   uint64_t moved_bytes_freed_ = 0;
+  std::optional<Time> gathers_markers_until_;  // see LookForLongCompaction
 
   uint64_t tier_bytes_ = 0;          // see TierPlan::level0_bytes_max
   std::vector<std::string> merged_;  // the tables of the running merge of all

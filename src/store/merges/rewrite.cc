@@ -1,10 +1,12 @@
 #include "store/merges/rewrite.h"
 
 #include <algorithm>
+#include <bit>
 #include <ranges>
 #include <utility>
 
 #include "common/log.h"
+#include "store/engine/engine_options.h"
 
 namespace raftkv::store {
 namespace {
@@ -107,6 +109,27 @@ uint64_t BytesOfReferringTables(const Tables& kv) {
   return bytes;
 }
 
+// The disk may fill up at any time, and then the reserve must hold the copy of a table. But a large
+// store must not have too many tables.
+uint64_t TableBytesMax(const MergeOptions& options, const MergeFacts& facts) {
+  const uint64_t usual = kKvFileMebibytes * options.mebibyte;
+  if (options.reserve_bytes == 0) return usual;
+  const uint64_t least = std::bit_floor((facts.kv.size + facts.kv.blob_file_size) / 512);
+  return std::clamp(std::max(options.reserve_bytes / 4, least), usual / 8, usual);
+}
+
+std::optional<MergeJob> MergeOfAllTables(const MergeOptions& options, const MergeFacts& facts) {
+  MergeJob job{.level = facts.kv.levels.back().level,
+               .table_bytes_max = TableBytesMax(options, facts),
+               .keep_free_bytes = options.reserve_bytes};
+  for (const auto& table : AllTables(facts.kv)) {
+    if (table.being_compacted) return std::nullopt;
+    job.tables.push_back(table.name);
+  }
+  if (job.tables.empty()) return std::nullopt;
+  return job;
+}
+
 // Just above the alarm, an unchecked compaction would still write a table that is too large to copy.
 bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts) {
   return !facts.is_damaged && (facts.is_disk_full || facts.free_bytes / 2 < options.reserve_bytes);
@@ -176,7 +199,7 @@ bool Rewrite::HoldsCompaction(const MergeFacts& facts) const {
   return is_early_pass_ || facts.free_bytes < BytesLeftByCompaction(options_.reserve_bytes);
 }
 
-std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts) {
+std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts, bool may_merge_all) {
   // A snapshot that has replaced the state has freed all of the old one.
   if (facts.kv.name != family_) result_ = Status::Ok();
   if (result_ || facts.now < retry_at_) return std::nullopt;
@@ -197,6 +220,14 @@ std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts) {
     flushed_revision_ = facts.revision;
     job = {.kind = Kind::kFlush};
   }
+  if (phase_ == Phase::kPieces && pieces_ == 0 && may_merge_all) {
+    job = MergeOfAllTables(options_, facts);
+    if (job) {
+      phase_ = Phase::kAllTables;
+      ++pieces_;
+      return job;
+    }
+  }
   if (phase_ == Phase::kPieces && (facts.now >= next_piece_at_ || facts.is_disk_full)) {
     if (next_key_) {
       job = NextPiece(facts);
@@ -216,6 +247,13 @@ void Rewrite::OnDone(const MergeResult& result, const MergeFacts& facts) {
   constexpr int kTriesWhileBusy = 3000;
   const Code code = result.status().code();
   waits_ = code == Code::kUnavailable ? waits_ + 1 : 0;
+  if (phase_ == Phase::kAllTables) {
+    // If RocksDB has taken a table or the room is gone, the usual pieces do the work.
+    if (code == Code::kUnavailable || code == Code::kResourceExhausted) return BeginPieces(facts);
+    phase_ = Phase::kPieces;
+    next_key_.reset();
+    PauseFor(facts.kv.levels.back().size);
+  }
   if (code == Code::kResourceExhausted) return OnNoRoom(FloorBytes(options_), facts);
   if (code == Code::kUnavailable && needs_all_room() && waits_ < kTriesWhileBusy) {
     retry_at_ = facts.now + kRetryPause;  // a merge from before the pause still runs
@@ -288,10 +326,14 @@ MergeJob Rewrite::NextPiece(const MergeFacts& facts) {
     job.last_key = table.key();
     next_key_ = job.last_key + '\0';  // the next piece leaves this one's tables alone
   }
-  if (options_.rate_bytes > 0)
-    next_piece_at_ += std::chrono::milliseconds(bytes * 1000 / options_.rate_bytes);
+  PauseFor(bytes);
   ++pieces_;
   return job;
+}
+
+void Rewrite::PauseFor(uint64_t merged_bytes) {
+  if (options_.rate_bytes > 0)
+    next_piece_at_ += std::chrono::milliseconds(merged_bytes * 1000 / options_.rate_bytes);
 }
 
 // A single value in use keeps its whole blob file. So those of the oldest files are moved, in steps that

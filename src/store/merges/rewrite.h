@@ -24,6 +24,12 @@ inline constexpr double kGarbageShareMax = 0.28;
 // Returns the size of the tables that refer to blob files.
 uint64_t BytesOfReferringTables(const rocksdb::ColumnFamilyMetaData& kv);
 
+// Returns the size at which a merge ends one table and begins the next.
+uint64_t TableBytesMax(const MergeOptions& options, const MergeFacts& facts);
+
+// Returns the job that merges all tables into the last level, unless RocksDB is merging one of them.
+std::optional<MergeJob> MergeOfAllTables(const MergeOptions& options, const MergeFacts& facts);
+
 // Returns whether the disk is so full that the planner limits what a compaction writes.
 bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts);
 
@@ -40,8 +46,9 @@ class Rewrite {
   // `resumes` says that a restart or a request may have interrupted an earlier rewrite.
   Rewrite(const MergeOptions& options, const MergeFacts& facts, bool resumes);
 
-  // Returns nothing if it waits, or has ended.
-  std::optional<MergeJob> Next(const MergeFacts& facts);
+  // Returns nothing if it waits, or has ended. With `may_merge_all`, it first tries to merge all tables
+  // as one piece.
+  std::optional<MergeJob> Next(const MergeFacts& facts, bool may_merge_all);
   // Takes the result of that job. `facts` are from after it.
   void OnDone(const MergeResult& result, const MergeFacts& facts);
 
@@ -54,7 +61,7 @@ class Rewrite {
   size_t pieces() const { return pieces_; }
 
  private:
-  enum class Phase : uint8_t { kCompaction, kFlush, kPieces, kBlobs, kSmallSteps };
+  enum class Phase : uint8_t { kCompaction, kFlush, kAllTables, kPieces, kBlobs, kSmallSteps };
 
   void AwaitCompaction(const MergeFacts& facts);
   bool IsEarlyPassDue(const MergeFacts& facts) const;
@@ -62,6 +69,7 @@ class Rewrite {
   void EndPass(Status status, const MergeFacts& facts);
   void BeginPieces(const MergeFacts& facts);
   MergeJob NextPiece(const MergeFacts& facts);
+  void PauseFor(uint64_t merged_bytes);
   std::optional<MergeJob> NextBlobs(const MergeFacts& facts);
   std::optional<MergeJob> NextSmallStep(const MergeFacts& facts);
   void OnNoRoom(uint64_t bytes_missing, const MergeFacts& facts);

@@ -188,5 +188,51 @@ TEST_F(TierMergerTest, ADiskThatFillsUpHandsMergingBackToRocksDbForAWhile) {
   EXPECT_EQ(Step().settings.level0_trigger, store::kTierLevel0Trigger);
 }
 
+class LongCompactionTest : public TierMergerTest {
+ protected:
+  // Deletes nine keys in ten, and returns the rewrite's first merge without running it.
+  store::MergeJob Compact() {
+    merges_.emplace(engine_.get(),
+                    store::MergeOptions{.memtable_bytes = 16 << 10, .mebibyte = 64 << 10});
+    merges_->facts.compact_revision = 90'000;
+    Step();
+    for (int part = 0; part < 9; ++part) {
+      for (int key = part; key < kKeys; key += 10) {
+        expected_.erase(std::to_string(key));
+        EXPECT_TRUE(engine_->db()->Delete(NoWal(), engine_->kv().get(), std::to_string(key)).ok());
+      }
+      EXPECT_TRUE(engine_->FlushKv().ok());
+      EXPECT_EQ(engine_->IntProperty(engine_->kv().get(), "rocksdb.compaction-pending"), 0);
+      merges_->facts.compacted_to += 10'000;
+      Step();
+    }
+    EXPECT_EQ(Level0Tables(), 9) << "RocksDB has merged the markers by itself";
+    return merges_->Plan().jobs.at(0);
+  }
+
+  void ExpectAllIsFreed() {
+    EXPECT_EQ(store::MeasureState(engine_.get()).entries, kKeys / 10);
+    EXPECT_EQ(Step(/*free_bytes=*/1 << 30).settings.level_base_bytes, 64 << 10);
+  }
+};
+
+TEST_F(LongCompactionTest, OneMergeDropsAllItsMarkers) {
+  const store::MergeJob job = Compact();
+  EXPECT_EQ(job.tables.size(), Tables().file_count);
+  merges_->results.emplace_back(job.lane, merges_->executor.Run(job, &canceled_));
+  EXPECT_TRUE(Step().has_rewritten);
+  ExpectAllIsFreed();
+}
+
+TEST_F(LongCompactionTest, PiecesTakeOverIfThatMergeLacksRoom) {
+  store::MergeJob job = Compact();
+  job.keep_free_bytes = UINT64_MAX;
+  const store::MergeResult result = merges_->executor.Run(job, &canceled_);
+  EXPECT_EQ(result.status().code(), Code::kResourceExhausted);
+  merges_->results.emplace_back(job.lane, result);
+  EXPECT_TRUE(merges_->Settle());
+  ExpectAllIsFreed();
+}
+
 }  // namespace
 }  // namespace raftkv::wal
