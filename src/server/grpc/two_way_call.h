@@ -4,7 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstddef>
-#include <deque>
+#include <list>
 #include <memory>
 #include <string>
 #include <utility>
@@ -185,7 +185,8 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   std::unique_ptr<StreamPacer> pacer_;  // null unless there are rate limits
   rpc::EventLoop::Timer timer_;         // for the deadline
   rpc::EventLoop::Timer read_timer_;
-  std::deque<std::string> requests_;  // that the method has not read
+  // Those that the method has not read. An empty deque would take 600 bytes of each idle stream.
+  std::list<std::string> requests_;
   bool requests_end_ = false;
   std::string request_;  // that was read last
   bool reading_ = false;
