@@ -17,7 +17,7 @@ using std::chrono::seconds;
 
 constexpr seconds kRewriteRestMin(5);
 constexpr uint64_t kBlobGrowthMebibytes = 128;
-// A merge of all tables occupies level 0, so it must end before new flushes have filled that.
+// Level 0 can't be merged down during a merge of all tables, so that must end before flushes stall writes.
 constexpr uint64_t kOneMergeMebibytesMax = 2048;
 constexpr size_t kFlushesBetweenSteps = 6;  // an upper estimate
 
@@ -123,14 +123,16 @@ void MergePlanner::LookForQuiet(const MergeFacts& facts) {
 // them in one merge of all tables.
 void MergePlanner::LookForLongCompaction(const MergeFacts& facts) {
   constexpr uint64_t kMarkerBytesPerRevision = 128;  // in a memtable
-  constexpr uint64_t kTableBytesPerRevisionMax = 512;
+  constexpr uint64_t kTableBytesPerRevisionMax =
+      512;  // about, because large values lie in blob files
   const auto revisions = static_cast<uint64_t>(facts.compact_revision - facts.compacted_to);
   const bool is_long = facts.is_compacting() &&
                        revisions >= std::max(options_.memtable_bytes / kMarkerBytesPerRevision,
                                              facts.kv.size / kTableBytesPerRevisionMax);
-  // The wait afterwards lets the rewrite become due.
+  // Keep gathering for a while after the compaction has ended, so that the rewrite can begin.
   if (is_long || (gathers_markers_until_ && (facts.is_compacting() || rewrite_)))
     gathers_markers_until_ = facts.now + 2 * kRewriteRestMin;
+  // Like any large piece of a rewrite, the merge may take a quarter of the room.
   const bool fits =
       !IsCompactionLimited(options_, facts) &&
       facts.kv.size <= std::min(kOneMergeMebibytesMax * options_.mebibyte,
@@ -217,6 +219,7 @@ void MergePlanner::StepRewrite(const MergeFacts& facts, MergeOrders* orders) {
   }
   rewrite_.reset();
   gathers_markers_until_.reset();
+  LookForLongCompaction(facts);  // The next one may have begun meanwhile.
 }
 
 // RocksDB's own merges stay on, and take over whenever these are left out or fall behind.
@@ -330,7 +333,8 @@ MergeSettings MergePlanner::ChooseSettings(const MergeFacts& facts) {
   // With smaller files than this, a large store would have too many of them.
   const uint64_t least = 8 * options_.mebibyte;
   const uint64_t tier_bytes = halvings == 0 ? tier_bytes_ : 0;
-  // RocksDB takes tables with many markers to be several times as large as they are.
+  // RocksDB merges level 0 once it exceeds `level_base_bytes`. It takes tables with many markers to be
+  // several times as large as they are.
   const uint64_t level0_bytes =
       gathers_markers_until_ ? 8 * kOneMergeMebibytesMax * options_.mebibyte : tier_bytes;
   return {.is_paused = is_paused,

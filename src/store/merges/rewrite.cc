@@ -17,6 +17,8 @@ using Kind = MergeJob::Kind;
 // RocksDB deletes a merge's old files after the merge has returned, so room may come a moment later.
 constexpr auto kRetryPause = std::chrono::milliseconds(200);
 constexpr int kTriesWithoutRoom = 8;
+// How long a merge of all tables waits for RocksDB's own merges, which under load may never all end.
+constexpr auto kWaitForTablesMax = std::chrono::seconds(20);
 
 uint64_t FloorBytes(const MergeOptions& options) {
   return std::clamp(options.reserve_bytes / 4, 4 * options.mebibyte, 64 * options.mebibyte);
@@ -199,7 +201,7 @@ bool Rewrite::HoldsCompaction(const MergeFacts& facts) const {
   return is_early_pass_ || facts.free_bytes < BytesLeftByCompaction(options_.reserve_bytes);
 }
 
-std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts, bool may_merge_all) {
+std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts, bool tries_one_piece) {
   // A snapshot that has replaced the state has freed all of the old one.
   if (facts.kv.name != family_) result_ = Status::Ok();
   if (result_ || facts.now < retry_at_) return std::nullopt;
@@ -220,13 +222,14 @@ std::optional<MergeJob> Rewrite::Next(const MergeFacts& facts, bool may_merge_al
     flushed_revision_ = facts.revision;
     job = {.kind = Kind::kFlush};
   }
-  if (phase_ == Phase::kPieces && pieces_ == 0 && may_merge_all) {
+  if (phase_ == Phase::kPieces && pieces_ == 0 && tries_one_piece) {
     job = MergeOfAllTables(options_, facts);
     if (job) {
       phase_ = Phase::kAllTables;
       ++pieces_;
       return job;
     }
+    if (facts.now < next_piece_at_ + kWaitForTablesMax) return std::nullopt;
   }
   if (phase_ == Phase::kPieces && (facts.now >= next_piece_at_ || facts.is_disk_full)) {
     if (next_key_) {
@@ -250,9 +253,10 @@ void Rewrite::OnDone(const MergeResult& result, const MergeFacts& facts) {
   if (phase_ == Phase::kAllTables) {
     // If RocksDB has taken a table or the room is gone, the usual pieces do the work.
     if (code == Code::kUnavailable || code == Code::kResourceExhausted) return BeginPieces(facts);
+    // Otherwise this was the last piece, and its result is handled as any piece's.
     phase_ = Phase::kPieces;
     next_key_.reset();
-    PauseFor(facts.kv.levels.back().size);
+    if (!unmerged_.empty()) PauseFor(facts.kv.levels.back().size);
   }
   if (code == Code::kResourceExhausted) return OnNoRoom(FloorBytes(options_), facts);
   if (code == Code::kUnavailable && needs_all_room() && waits_ < kTriesWhileBusy) {

@@ -27,7 +27,8 @@ uint64_t BytesOfReferringTables(const rocksdb::ColumnFamilyMetaData& kv);
 // Returns the size at which a merge ends one table and begins the next.
 uint64_t TableBytesMax(const MergeOptions& options, const MergeFacts& facts);
 
-// Returns the job that merges all tables into the last level, unless RocksDB is merging one of them.
+// Returns the job that merges all tables into the last level. Returns nothing if there are none, or if
+// RocksDB is merging one of them.
 std::optional<MergeJob> MergeOfAllTables(const MergeOptions& options, const MergeFacts& facts);
 
 // Returns whether the disk is so full that the planner limits what a compaction writes.
@@ -46,9 +47,9 @@ class Rewrite {
   // `resumes` says that a restart or a request may have interrupted an earlier rewrite.
   Rewrite(const MergeOptions& options, const MergeFacts& facts, bool resumes);
 
-  // Returns nothing if it waits, or has ended. With `may_merge_all`, it first tries to merge all tables
-  // as one piece.
-  std::optional<MergeJob> Next(const MergeFacts& facts, bool may_merge_all);
+  // Returns nothing if it waits, or has ended. With `tries_one_piece`, it first tries to merge all tables
+  // at once.
+  std::optional<MergeJob> Next(const MergeFacts& facts, bool tries_one_piece);
   // Takes the result of that job. `facts` are from after it.
   void OnDone(const MergeResult& result, const MergeFacts& facts);
 

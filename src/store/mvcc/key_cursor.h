@@ -54,7 +54,8 @@ class MvccView::Cursor final : public LiveWalk {
 
   MvccView* const view_;
   rocksdb::Iterator* it_ = nullptr;
-  // What `it_` is at, because asking it takes a virtual call each time. The key is empty at the end.
+  // What `it_` is at, because asking it takes a virtual call each time. The key is empty while
+  // the iterator is not valid.
   std::string_view data_key_;
   std::string_view record_;
   std::string prefix_;  // of the key the cursor is at
