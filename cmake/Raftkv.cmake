@@ -30,8 +30,11 @@ else()
 endif()
 
 if(RAFTKV_FAST)
-  # Leaves out the debug checks in protobuf's and Abseil's headers. RAFTKV_CHECK stays.
-  add_compile_definitions(NDEBUG)
+  # Leaves out the debug checks in protobuf's and Abseil's headers. RAFTKV_CHECK stays. Newer versions of
+  # Abseil need the same setting as their library, or they report deadlocks among mutexes that are gone.
+  if(absl_VERSION VERSION_LESS 20230000)
+    add_compile_definitions(NDEBUG)
+  endif()
   # Our large units use up g++'s budget for inlining, after which it calls even string_view::substr.
   add_compile_options(-fno-plt
     "$<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=200;--param=early-inlining-insns=14>")
