@@ -36,6 +36,17 @@ TEST(UpkeepPlanTest, TheMeterNeverAnswersTooLittle) {
   EXPECT_EQ(meter.After(Index(20)), 0u);
 }
 
+TEST(UpkeepPlanTest, TheMeterStaysAccurateUnderSlowWrites) {
+  ReplayMeter meter;
+  Index far;
+  for (uint64_t i = 1; i <= 100'000; ++i) {
+    meter.Sample(Index(i), 100 * i);
+    far = meter.Back(2'000'000);
+  }
+  EXPECT_LE(far, Index(80'000));
+  EXPECT_GT(far, Index(79'500));
+}
+
 TEST(UpkeepPlanTest, TheMeterNeverReachesBackTooLittle) {
   ReplayMeter meter;
   EXPECT_TRUE(meter.Back(0).none());
@@ -215,6 +226,33 @@ TEST(UpkeepTest, KeepsWhatAFollowerNeeds) {
   EXPECT_GT(later, Index(100));
   node.replica.held_by_all = Index(150);
   EXPECT_GT(write_up_to(150), Index(135));
+}
+
+TEST(UpkeepTest, KeepsMoreEntriesToSpareAFollowerALargeSnapshot) {
+  const auto kept = [](uint64_t behind, uint64_t snapshot_mib, DiskSpace space = DiskSpace::kPlenty,
+                       uint64_t entry_bytes = 100) {
+    constexpr uint64_t kLast = 150'000;
+    Fake node;
+    UpkeepOptions options = Options();
+    options.log_tail_entries = 5000;
+    options.log_tail_bytes = 100'000'000;
+    options.snapshot_bytes = [snapshot_mib] { return snapshot_mib << 20; };
+    Upkeep maintenance(options, &node, &node.executor);
+    node.replica.role = raft::Role::kFollower;
+    node.replica.held_by_all = Index(kLast - behind);
+    for (uint64_t i = 1000; i <= kLast; i += 1000) {
+      node.applied_index = Index(i);
+      node.bytes = entry_bytes * i;
+      maintenance.Step(space, /*needs_small_flushes=*/false);
+    }
+    return kLast - node.cuts.at(node.cuts.size() - 1).value();
+  };
+  EXPECT_EQ(kept(0, 600), 5000u);
+  EXPECT_EQ(kept(20'000, 600), 20'000u);
+  EXPECT_EQ(kept(20'000, 10), 5000u) << "such a snapshot is cheap";
+  EXPECT_EQ(kept(140'000, 60'000), 100'000u);
+  EXPECT_EQ(kept(20'000, 600, DiskSpace::kLow), 5000u);
+  EXPECT_EQ(kept(20'000, 600, DiskSpace::kPlenty, 10'000), 10'000u) << "the bytes are limited too";
 }
 
 TEST(UpkeepPlanTest, TheLeaderKeepsWhatAFollowerMayAskFor) {

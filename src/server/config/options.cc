@@ -154,7 +154,8 @@ void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       ->capture_default_str();
   const auto any = CLI::Range(uint64_t{0}, uint64_t{1} << 50);
   app->add_option("--snapshot-catchup-entries", o->snapshot_catchup_entries,
-                  "Entries kept in the log behind the durable applied state, for late followers")
+                  "Entries kept in the log behind the durable applied state, for late followers; "
+                  "with the default, a large store keeps more while one is behind")
       ->check(any)
       ->capture_default_str();
   app->add_option("--snapshot-catchup-bytes", o->snapshot_catchup_bytes,

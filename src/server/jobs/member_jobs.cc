@@ -50,6 +50,14 @@ UpkeepOptions MemberJobs::OptionsForUpkeep(const ServerOptions& options) {
   upkeep.log_tail_bytes = options.snapshot_catchup_bytes;
   // A member notices that another one has stopped or fallen behind before this much is written.
   upkeep.log_tail_bytes_idle = 16 * mebibyte;
+  // A number that the operator has chosen stays a limit.
+  if (options.snapshot_catchup_entries == ServerOptions().snapshot_catchup_entries) {
+    upkeep.snapshot_bytes = [engine = member_->engine()] {
+      const store::FamilyHandle kv = engine->kv();
+      return engine->IntProperty(kv.get(), "rocksdb.live-sst-files-size") +
+             engine->IntProperty(kv.get(), "rocksdb.live-blob-file-size");
+    };
+  }
   // These two bound what a start reads of the WAL, beside what it replays. Each flush of the log writes
   // its last several thousand entries once more.
   upkeep.log_flush_entries = 30'000;

@@ -12,6 +12,13 @@ namespace {
 
 constexpr uint64_t kCutStepMax = 200'000;
 
+// Returns how many entries a follower can apply in far less time than a snapshot takes.
+uint64_t EntriesWorthKeeping(uint64_t snapshot_bytes) {
+  constexpr uint64_t kSnapshotBytesPerEntry = 8 << 10;
+  constexpr uint64_t kEntriesMax = 100'000;  // A start checks the whole log.
+  return std::min(snapshot_bytes / kSnapshotBytesPerEntry, kEntriesMax);
+}
+
 }  // namespace
 
 void Upkeep::Step(DiskSpace space, bool needs_small_flushes) {
@@ -78,20 +85,25 @@ void Upkeep::FlushIfDue(Index applied, bool is_forced) {
 // still needs them.
 uint64_t Upkeep::TailEntries(const ReplicaStatus& raft) {
   const uint64_t most = EntriesOf(options_.log_tail_bytes, &tail_bytes_);
-  const uint64_t idle = EntriesOf(options_.log_tail_bytes_idle, &idle_tail_bytes_);
+  uint64_t entries_max = options_.log_tail_entries;
+  const uint64_t idle =
+      std::min(entries_max, EntriesOf(options_.log_tail_bytes_idle, &idle_tail_bytes_));
   // A follower may become the leader of a member that is behind.
   const Index needed = raft.role == raft::Role::kLeader
                            ? FirstNeeded(raft.peers, raft.first)
                            : std::max(raft.first, raft.held_by_all + 1);
   const uint64_t behind = needed.none() || needed > durable_ ? 0 : durable_ - needed + 1;
-  return std::min(most, space_ == DiskSpace::kFull ? behind : std::max(idle, behind));
+  if (behind > entries_max && space_ == DiskSpace::kPlenty)
+    entries_max = std::max(entries_max, EntriesWorthKeeping(options_.snapshot_bytes()));
+  return std::min(
+      {most, entries_max, space_ == DiskSpace::kFull ? behind : std::max(idle, behind)});
 }
 
 // Before the durable state, the last entries that hold `bytes`.
 uint64_t Upkeep::EntriesOf(uint64_t bytes, ReplayMeter* meter) const {
   const Index far = meter->Back(bytes);
-  if (far.none()) return options_.log_tail_entries;
-  return std::min(options_.log_tail_entries, durable_ > far ? durable_ - far : 0);
+  if (far.none()) return UINT64_MAX;
+  return durable_ > far ? durable_ - far : 0;
 }
 
 void Upkeep::CutIfDue(Clock::time_point now) {

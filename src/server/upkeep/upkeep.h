@@ -31,6 +31,9 @@ struct UpkeepOptions {
   uint64_t log_tail_entries = 5000;
   uint64_t log_tail_bytes = UINT64_MAX;
   uint64_t log_tail_bytes_idle = UINT64_MAX;
+  // Returns about how large a snapshot would be. To spare a follower a large one, more than
+  // `log_tail_entries` are kept for it.
+  std::function<uint64_t()> snapshot_bytes = [] { return uint64_t{0}; };
   // How much must be applied between two flushes of the log, which free the WAL. 0 means that the
   // log is flushed after each flush of the applied state.
   uint64_t log_flush_entries = 0;

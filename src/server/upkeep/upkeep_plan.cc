@@ -10,11 +10,16 @@ void ReplayMeter::Sample(Index applied, uint64_t total) {
     return;
   }
   points_.push_back({applied, total});
-  // Where nothing is ever flushed the record must stay bounded: every other point goes.
+  // The record must stay bounded. The points that stay are spread evenly over the amount, or else
+  // the oldest ones would drift ever further apart under slow writes.
   constexpr size_t kPointsMax = 1024;
   if (points_.size() <= kPointsMax) return;
-  std::deque<Point> fewer;
-  for (size_t i = 0; i < points_.size(); i += 2) fewer.push_back(points_[i]);
+  const uint64_t distance = (total - points_.front().total) / (kPointsMax / 2);
+  std::deque<Point> fewer{points_.front()};
+  for (const Point& point : points_) {
+    if (point.total - fewer.back().total > distance || &point == &points_.back())
+      fewer.push_back(point);
+  }
   points_ = std::move(fewer);
 }
 
