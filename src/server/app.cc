@@ -309,6 +309,8 @@ Status App::Stop() {
     front_ends_->StopServingClients(deadline);
     housekeeping_->StopSavingTokenUses();
     housekeeping_->FinishBackup();
+    // A canceled merge may outlast the time for a stop, so clients and the backup must not wait for it.
+    housekeeping_->jobs().merges().Stop();
 
     member_->Stop();
     front_ends_->StopServingMembers();

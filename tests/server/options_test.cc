@@ -50,6 +50,14 @@ TEST(Options, SessionLimitsAreAskedForOnlyWhereTheyAreGiven) {
   EXPECT_EQ(both->options.max_sessions, 1u);
 }
 
+TEST(Options, AGivenNumberOfCatchUpEntriesIsALimitEvenIfItIsTheDefault) {
+  const auto none = ParseFlags({});
+  const auto given = ParseFlags({"--snapshot-catchup-entries=5000"});
+  ASSERT_TRUE(none.ok() && given.ok());
+  EXPECT_TRUE(none->options.catchup_entries_may_grow);
+  EXPECT_FALSE(given->options.catchup_entries_may_grow);
+}
+
 TEST(Options, BadInputSaysWhatToDo) {
   ExpectBadFlags({"--no-such-flag"}, "no-such-flag");
   ExpectBadFlags({"--listen-client-urls=127.0.0.1:1"}, "http://");

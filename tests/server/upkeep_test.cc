@@ -255,6 +255,29 @@ TEST(UpkeepTest, KeepsMoreEntriesToSpareAFollowerALargeSnapshot) {
   EXPECT_EQ(kept(20'000, 600, DiskSpace::kPlenty, 10'000), 10'000u) << "the bytes are limited too";
 }
 
+TEST(UpkeepTest, KeepsNoMoreEntriesIfTheyAreOfUnknownSizeOrOfNoUse) {
+  const auto kept = [](uint64_t applied_at_start, uint64_t held_by_all) {
+    constexpr uint64_t kLast = 90'000;
+    Fake node;
+    UpkeepOptions options = Options();
+    options.log_tail_entries = 5000;
+    options.snapshot_bytes = [] { return uint64_t{600} << 20; };
+    Upkeep maintenance(options, &node, &node.executor);
+    node.replica.role = raft::Role::kFollower;
+    node.replica.first = Index(1000);
+    node.replica.held_by_all = Index(held_by_all);
+    for (const uint64_t applied : {applied_at_start, kLast}) {
+      node.applied_index = Index(applied);
+      maintenance.Step(DiskSpace::kPlenty, /*needs_small_flushes=*/false);
+    }
+    return kLast - node.cuts.at(node.cuts.size() - 1).value();
+  };
+  EXPECT_EQ(kept(2000, 60'000), 30'000u);
+  EXPECT_EQ(kept(2000, 0), 76'800u) << "a new leader has not heard from the member yet";
+  EXPECT_EQ(kept(2000, 500), 5000u) << "the member needs a snapshot anyway";
+  EXPECT_EQ(kept(89'000, 60'000), 5000u) << "the entries are from before the start";
+}
+
 TEST(UpkeepPlanTest, TheLeaderKeepsWhatAFollowerMayAskFor) {
   const auto follower = [](uint64_t match) {
     raft::PeerStatus status;

@@ -155,7 +155,7 @@ void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
   const auto any = CLI::Range(uint64_t{0}, uint64_t{1} << 50);
   app->add_option("--snapshot-catchup-entries", o->snapshot_catchup_entries,
                   "Entries kept in the log behind the durable applied state, for late followers; "
-                  "with the default, a large store keeps more while one is behind")
+                  "without this flag, a large store keeps more while one is behind")
       ->check(any)
       ->capture_default_str();
   app->add_option("--snapshot-catchup-bytes", o->snapshot_catchup_bytes,
@@ -491,6 +491,7 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
   ResolveRetention(settings, &parsed);
   FitDefaultsToMemory(memory_limit_bytes, app, &parsed);
   options.follows_system_memory = follows_system_memory;
+  options.catchup_entries_may_grow = app.count("--snapshot-catchup-entries") == 0;
   options.threads = ThreadCounts::Within(options.processors != 0 ? options.processors : processors,
                                          options.FirstMemoryPlan().limit_bytes);
   options.auth.bcrypt_threads = options.threads.pool();

@@ -50,8 +50,7 @@ UpkeepOptions MemberJobs::OptionsForUpkeep(const ServerOptions& options) {
   upkeep.log_tail_bytes = options.snapshot_catchup_bytes;
   // A member notices that another one has stopped or fallen behind before this much is written.
   upkeep.log_tail_bytes_idle = 16 * mebibyte;
-  // A number that the operator has chosen stays a limit.
-  if (options.snapshot_catchup_entries == ServerOptions().snapshot_catchup_entries) {
+  if (options.catchup_entries_may_grow) {
     upkeep.snapshot_bytes = [engine = member_->engine()] {
       const store::FamilyHandle kv = engine->kv();
       return engine->IntProperty(kv.get(), "rocksdb.live-sst-files-size") +
@@ -87,7 +86,7 @@ void MemberJobs::BeginStop() {
 void MemberJobs::Stop() {
   BeginStop();
   StopShortJobs();
-  merges_.Stop();
+  merges_.Cancel();
   upkeep_lane_->Stop();
 }
 

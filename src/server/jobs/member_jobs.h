@@ -44,7 +44,8 @@ class MemberJobs {
   // Starts no more long work, and interrupts comparisons. Waits briefly for the continuous backup.
   void BeginStop();
   void StopShortJobs() { short_jobs_lane_->Stop(); }
-  // Stops all work but the backup. May wait for a flush. Idempotent.
+  // Stops all work but the backup. May wait for a flush, but not for the merges that it cancels.
+  // Idempotent.
   void Stop();
 
   // The member reports these, also before Start. They don't block.

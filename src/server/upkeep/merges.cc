@@ -33,15 +33,19 @@ void Merges::Start() {
   planning_->Repeat(kPlanEvery, [this] { Step(); }, [this] { return has_news_.load(); });
 }
 
-void Merges::Stop() {
+void Merges::Cancel() {
   {
     const MutexLock lock(&mutex_);
     is_stopped_ = true;
   }
   planning_->Stop();
   for (JobLane& lane : lanes_) lane.canceled = true;
-  for (const JobLane& lane : lanes_) lane.thread->Stop();
   Answer(ErrStopped());
+}
+
+void Merges::Stop() {
+  Cancel();
+  for (const JobLane& lane : lanes_) lane.thread->Stop();
 }
 
 void Merges::Step() {

@@ -27,7 +27,10 @@ class Merges {
   ~Merges() { Stop(); }
 
   void Start();
-  // Stops all jobs, even in the middle of a table. Idempotent.
+  // Starts no more jobs, and tells the running ones to stop. A merge may notice that only when it
+  // next writes, which takes seconds while it drops a long history. Idempotent.
+  void Cancel();
+  // Also waits until they have stopped. Idempotent.
   void Stop();
 
   // Waits for the defragmentation that was requested before, or starts one, and returns its result:

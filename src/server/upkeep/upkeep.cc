@@ -35,6 +35,7 @@ void Upkeep::Step(DiskSpace space, bool needs_small_flushes) {
   const StatusOr<Index> durable = member_->DurableApplied();
   if (durable.ok()) durable_ = *durable;
   const Index applied = member_->applied().position.index;
+  if (applied_at_start_.none()) applied_at_start_ = applied;
   const uint64_t bytes = member_->bytes_applied();
   bytes_.Sample(applied, bytes);
   apply_us_.Sample(applied, member_->progress().apply_us);
@@ -93,8 +94,15 @@ uint64_t Upkeep::TailEntries(const ReplicaStatus& raft) {
                            ? FirstNeeded(raft.peers, raft.first)
                            : std::max(raft.first, raft.held_by_all + 1);
   const uint64_t behind = needed.none() || needed > durable_ ? 0 : durable_ - needed + 1;
-  if (behind > entries_max && space_ == DiskSpace::kPlenty)
-    entries_max = std::max(entries_max, EntriesWorthKeeping(options_.snapshot_bytes()));
+  // More entries are of no use to a member that is known to need a snapshot anyway.
+  const bool is_too_late = raft.role != raft::Role::kLeader && !raft.held_by_all.none() &&
+                           raft.held_by_all + 1 < raft.first;
+  if (behind > entries_max && !is_too_late && space_ == DiskSpace::kPlenty) {
+    // Entries from before the start have no known size, so they could exceed the limit on bytes.
+    const uint64_t measured = durable_ > applied_at_start_ ? durable_ - applied_at_start_ : 0;
+    entries_max =
+        std::max(entries_max, std::min(measured, EntriesWorthKeeping(options_.snapshot_bytes())));
+  }
   return std::min(
       {most, entries_max, space_ == DiskSpace::kFull ? behind : std::max(idle, behind)});
 }

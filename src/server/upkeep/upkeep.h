@@ -92,6 +92,7 @@ class Upkeep {
   ReplayMeter idle_tail_bytes_;
   ReplayMeter wal_bytes_;
   CatchUpHold hold_;
+  Index applied_at_start_;
   Index durable_;
   Index cut_asked_;
   // The durable applied index when the previous step began.

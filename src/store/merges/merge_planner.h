@@ -8,7 +8,7 @@
 // - when a compaction waits for a rewrite, because its deletion markers would fill the disk
 // - when the log's small tables are joined, and its deleted entries dropped
 //
-// It has no threads, clock or I/O. The simulator runs it on disks that fill up (sim/filling).
+// It has no threads, clock or I/O. The simulator runs it on disks that fill up.
 #pragma once
 
 #include <array>
