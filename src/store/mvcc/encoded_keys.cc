@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <utility>
 
@@ -49,6 +50,32 @@ void AppendBytesField(std::string* out, int field, std::string_view bytes) {
   out->push_back(BytesTag(field));
   AppendLengthPrefixed(out, bytes);
 }
+
+// Gathers tags and numbers, because one append costs about as much as encoding all of them.
+class ShortFields {
+ public:
+  void AddNumber(int field, int64_t number) {
+    Add(NumberTag(field), static_cast<uint64_t>(number));
+  }
+  // Adds what comes before the bytes of a field.
+  void AddLength(int field, size_t size) { Add(BytesTag(field), size); }
+  void MoveTo(std::string* out) { out->append(bytes_.data(), std::exchange(size_, 0)); }
+
+ private:
+  static constexpr size_t kFieldsMax = 4;
+
+  void Add(char tag, uint64_t number) {
+    if (number == 0) return;
+    size_t size = size_;
+    bytes_[size++] = tag;
+    for (; number >= 0x80; number >>= 7) bytes_[size++] = static_cast<char>(number | 0x80);
+    bytes_[size] = static_cast<char>(number);
+    size_ = size + 1;
+  }
+
+  std::array<char, kFieldsMax * (1 + kVarintBytesMax)> bytes_;
+  size_t size_ = 0;
+};
 
 // A page fault for each 4 KiB would take a third of the time of a huge answer. This is only advice:
 // where the kernel has no huge pages, nothing changes.
@@ -144,13 +171,17 @@ void EncodedKeys::Add(const KeyVersion& version) {
     size += NumberFieldBytes(static_cast<uint64_t>(number));
   }
   MakeRoom(BytesFieldBytes(size));
-  last_.push_back(BytesTag(etcdserverpb::RangeResponse::kKvsFieldNumber));
-  AppendVarint(&last_, size);
-  AppendBytesField(&last_, KeyValue::kKeyFieldNumber, version.key);
-  AppendNumberField(&last_, KeyValue::kCreateRevisionFieldNumber, version.create_revision);
-  AppendNumberField(&last_, KeyValue::kModRevisionFieldNumber, version.mod.main);
-  AppendNumberField(&last_, KeyValue::kVersionFieldNumber, version.version);
-  AppendBytesField(&last_, KeyValue::kValueFieldNumber, version.value);
+  ShortFields fields;
+  fields.AddLength(etcdserverpb::RangeResponse::kKvsFieldNumber, size);
+  fields.AddLength(KeyValue::kKeyFieldNumber, version.key.size());
+  fields.MoveTo(&last_);
+  last_ += version.key;
+  fields.AddNumber(KeyValue::kCreateRevisionFieldNumber, version.create_revision);
+  fields.AddNumber(KeyValue::kModRevisionFieldNumber, version.mod.main);
+  fields.AddNumber(KeyValue::kVersionFieldNumber, version.version);
+  fields.AddLength(KeyValue::kValueFieldNumber, version.value.size());
+  fields.MoveTo(&last_);
+  last_ += version.value;
   AppendNumberField(&last_, KeyValue::kLeaseFieldNumber, version.lease);
   last_key_ = version.key;
   ++keys_;
