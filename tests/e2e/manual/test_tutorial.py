@@ -36,7 +36,8 @@ def terminals(tmp_path):
 
 
 @pytest.mark.deadline(120)
-def test_the_tutorial_shows_what_its_commands_print(terminals):
+@pytest.mark.parametrize("types_suggestion", [False, True], ids=["only-the-page", "with-the-suggested-put"])
+def test_the_tutorial_shows_what_its_commands_print(terminals, types_suggestion):
     first = ports.free_ports(len(PAGE_PORTS))
     page = re.sub(r"\d+", lambda n: str(first + PAGE_PORTS.index(int(n[0]))) if int(n[0]) in PAGE_PORTS else n[0], PAGE)
     all_steps = list(steps(page))
@@ -46,6 +47,9 @@ def test_the_tutorial_shows_what_its_commands_print(terminals):
         terminal.type(typed)
         if typed.startswith("raftkv-local"):
             terminal.wait_while_running(shown)
+            if types_suggestion:  # Each such write shifts all later revisions.
+                terminals[""].type(re.search(r"(?m)^try: +(.*)", terminal.screen)[1])
+                assert terminals[""].wait_for_prompt() == (0, "OK\n")
         elif shown[-1:] == [CTRL_C]:
             terminal.wait_while_running(shown[:-1])
             terminal.type(CTRL_C)
