@@ -18,12 +18,12 @@ from harness.wait import wait_until
 PAGE = (REPO / "docs/operate/bad-days.md").read_text().replace("\\\n", "")
 
 
-def type_page(heading, nodes, meaning, stdin=b""):
+def type_page(heading, nodes, meaning, *flags, stdin=b""):
     """Runs the raftkvctl commands under a heading, with some of their words replaced."""
     section = PAGE.split(f"## {heading}\n")[1].split("\n## ")[0]
-    commands = re.findall(r"^    raftkvctl (.*)$", section, re.MULTILINE)
+    commands = re.findall(r"^\$ raftkvctl (.*)$", section, re.MULTILINE)
     assert commands
-    return "".join(raftkvctl(nodes, *(meaning.get(word, word) for word in shlex.split(command)), stdin=stdin)
+    return "".join(raftkvctl(nodes, *(meaning.get(word, word) for word in shlex.split(command)), *flags, stdin=stdin)
                    for command in commands)
 
 
@@ -73,24 +73,26 @@ def damage_tables(node):
 
 @pytest.mark.journey
 def test_deleted_keys_and_then_the_loss_of_everything(make_cluster, tmp_path):
-    place = tmp_path / "backup"
-    cluster = make_cluster(1, backup_to=place, heal="true", **QUICK).start()
+    place, key = tmp_path / "backup", tmp_path / "backup.key"
+    key.write_text("5a" * 32)
+    cluster = make_cluster(1, backup_to=place, backup_key_file=key, heal="true", **QUICK).start()
     node = cluster.nodes[0]
     wait_backed_up(node)
     state = fill(cluster)
-    meaning = {"/mnt/backup/raftkv": place, "1h ago": moment(), "/var/lib/raftkv/data": tmp_path / "restored",
-               "https://10.0.0.1:2380": node.peer_url}
+    meaning = {"/mnt/backup/raftkv": place, "10s ago": moment(), "/var/lib/raftkv/data": tmp_path / "restored",
+               "https://10.0.0.1:2380": node.peer_url, "/etc/raftkv/backup.key": key}
     node.client.compact(node.client.delete(b"config/", b"config0").header.revision)
     wait_backed_up(node)
-    type_page("Before one comes", [node], meaning)
-    type_page("Keys were deleted or overwritten", [node], meaning, stdin=b"y\n")
+    type_page("Prepare for a disaster", [node], meaning)
+    type_page("Keys were deleted or overwritten", [node], meaning, "--backup-key-file", key, stdin=b"y\n")
     assert values(node) == state
     wait_backed_up(node)
     node.kill()
     shutil.rmtree(node.data_dir)
     type_page("Restore by hand", [], meaning)
     assert values(node.start(data_dir=tmp_path / "restored").wait_ready()) == state
-    again = ["backup", "restore", place, "--data-dir", tmp_path / "restored", "--initial-cluster-token", "restored-2"]
+    again = ["backup", "restore", place, "--data-dir", tmp_path / "restored", "--initial-cluster-token", "restored-2",
+             "--backup-key-file", key]
     assert run_raftkvctl([], *again).returncode != 0
     assert b"is kept" in run_raftkvctl([], *again, "--keep-existing").stderr
     assert values(node) == state

@@ -17,12 +17,28 @@ from installation import require_namespaces
 UNIT = dict(re.findall(r"(?m)^(\w+)=(.*)", (REPO / "packaging/server/raftkv.service").read_text()))
 ENVIRONMENT = {"PATH": "/opt/bin:/usr/sbin:/usr/bin"}
 # Hashing a password can take seconds while other tests keep the machine busy.
-PATIENT = 'raftkvctl() { command raftkvctl --command-timeout=30s "$@"; }\n'
+# Listing the backup needs its key, as install.md says.
+PATIENT = """raftkvctl() {
+  case "$1 $2" in "backup list")
+    set -- "$@" --backup-key-file /etc/raftkv/backup.key
+  esac
+  command raftkvctl --command-timeout=30s "$@"
+}
+"""
+
+
+def section(page, heading):
+    return (REPO / "docs/operate" / page).read_text().split(f"# {heading}")[1].split("\n#")[0]
 
 
 def blocks(page, heading):
-    section = (REPO / "docs/operate" / page).read_text().split(f"# {heading}")[1].split("\n#")[0]
-    return [textwrap.dedent(block).strip() + "\n" for block in re.findall(r"\n((?:\n+    .*)+)", section)]
+    indented = re.findall(r"\n((?:\n+    .*)+)", section(page, heading))
+    return [textwrap.dedent(block).strip() + "\n" for block in indented]
+
+
+def console_command(page, heading):
+    [command] = re.findall(r"(?m)^\$ ((?:.*\\\n)*.*\n)", section(page, heading))
+    return command
 
 
 class Machine:
@@ -91,7 +107,7 @@ def test_the_installed_cluster_comes_back_with_one_step_on_each_machine(machines
     make_certificates, install_certificates = blocks("install.md", "2.")
     make_backup_directory, config, start = blocks("install.md", "3.")
     [secure] = blocks("install.md", "4.")
-    laptop.type(make_certificates)
+    laptop.type(make_certificates + "cp certs/backup.key /etc/raftkv\n")
     members[0].type(make_backup_directory)
     for member in members:
         shutil.copytree(laptop.root / "home/certs", member.root / "home", dirs_exist_ok=True)
@@ -115,7 +131,7 @@ def test_the_installed_cluster_comes_back_with_one_step_on_each_machine(machines
     put_and_back_up("first")
     laptop.type(secure)
     put_and_back_up("second")
-    members[0].type(blocks("bad-days.md", "Before one comes")[1])
+    members[0].type(console_command("bad-days.md", "Prepare for a disaster"))
     for member in members:
         member.lose_data()
     [step] = blocks("bad-days.md", "Everything is lost")
@@ -126,7 +142,7 @@ def test_the_installed_cluster_comes_back_with_one_step_on_each_machine(machines
 
     for member in members:
         member.lose_data()
-    [by_hand] = blocks("bad-days.md", "Restore by hand")
+    by_hand = console_command("bad-days.md", "Restore by hand")
     members[0].systemctl(step, re.search("raftkvd --.*", members[0].type(by_hand))[0])
     exports += "export RAFTKVCTL_ENDPOINTS=https://10.0.0.1:2379\n"
     check_serves("third")
