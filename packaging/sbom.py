@@ -29,7 +29,7 @@ class Component(NamedTuple):
     name: str
     version: str
     qualifiers: str
-    use: str  # docs/operate/install.md lists the values
+    use: str  # docs/operate/security.md lists the values
 
     def url(self) -> str:
         name, version = (urllib.parse.quote(text, safe=":") for text in (self.name, self.version))
