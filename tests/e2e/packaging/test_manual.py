@@ -17,14 +17,7 @@ from installation import require_namespaces
 UNIT = dict(re.findall(r"(?m)^(\w+)=(.*)", (REPO / "packaging/server/raftkv.service").read_text()))
 ENVIRONMENT = {"PATH": "/opt/bin:/usr/sbin:/usr/bin"}
 # Hashing a password can take seconds while other tests keep the machine busy.
-# Listing the backup needs its key, as install.md says.
-PATIENT = """raftkvctl() {
-  case "$1 $2" in "backup list")
-    set -- "$@" --backup-key-file /etc/raftkv/backup.key
-  esac
-  command raftkvctl --command-timeout=30s "$@"
-}
-"""
+PATIENT = 'raftkvctl() { command raftkvctl --command-timeout=30s "$@"; }\n'
 
 
 def section(page, heading):
@@ -122,7 +115,8 @@ def test_the_installed_cluster_comes_back_with_one_step_on_each_machine(machines
     def put_and_back_up(value):
         wait_for("raftkvctl endpoint health && echo well", "well")
         revision = re.search(r'"revision": ?"?(\d+)', laptop.type(f"{exports}raftkvctl put k {value} -w json"))[1]
-        wait_for("raftkvctl backup list /mnt/backup/raftkv", f"(revision {revision})")
+        wait_for("raftkvctl backup list /mnt/backup/raftkv --backup-key-file /etc/raftkv/backup.key",
+                 f"(revision {revision})")
 
     def check_serves(value):
         wait_for("raftkvctl get k", value)
