@@ -14,6 +14,7 @@ bool WriteWindow::IsUnloaded() const {
 }
 
 void WriteWindow::Adapt(const Timed& timed, Time now) {
+  constexpr Seconds kSlow(0.25);
   const Seconds latency = now - timed.begin;
   // The writes that came just after it may have been in its batch, so its end counts too.
   const bool is_unloaded = timed.is_unloaded && IsUnloaded();
@@ -22,7 +23,7 @@ void WriteWindow::Adapt(const Timed& timed, Time now) {
   if (is_unloaded) unloaded_latency_ = std::min(latency, std::exchange(last_unloaded_, latency));
   const bool is_tight = quiet_writers_.AreAround(now);
   const Seconds target = is_tight ? std::max(Seconds(0.01), 1.25 * unloaded_latency_)
-                                  : std::max(Seconds(0.25), 3 * unloaded_latency_);
+                                  : std::max(kSlow, 3 * unloaded_latency_);
 
   // At the speed that this write has seen, so much would take the target time.
   const double factor_max = is_tight ? 1.5 : 4;
@@ -33,6 +34,10 @@ void WriteWindow::Adapt(const Timed& timed, Time now) {
   } else if (!is_unloaded) {
     size_ = std::clamp(fitting, std::max(size_ / 4, limits_.cost_min), size_);
   }
+  // A slow link idles in one direction unless two large writes may run: one can then travel to the
+  // leader while the other comes back.
+  if (latency > kSlow && running_ > running_small_)
+    size_ = std::clamp(last_large_ + limits_.cost_min, size_, limits_.cost_max);
 }
 
 }  // namespace raftkv::server

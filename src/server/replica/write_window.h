@@ -49,7 +49,11 @@ class WriteWindow {
     if (!timed_) timed_ = Timed{write, now, running_ + cost, IsUnloaded()};
     ++writes_;
     running_ += cost;
-    if (IsSmall(cost)) running_small_ += cost;
+    if (IsSmall(cost)) {
+      running_small_ += cost;
+    } else {
+      last_large_ = cost;
+    }
   }
   // A write that has failed tells nothing about the log's speed.
   void OnEnd(uint64_t write, uint64_t cost, bool has_failed, Time now) {
@@ -80,6 +84,7 @@ class WriteWindow {
   uint64_t writes_ = 0;   // that are running
   uint64_t running_ = 0;  // their cost
   uint64_t running_small_ = 0;
+  uint64_t last_large_ = 0;  // the cost of the last write that was not small
   std::optional<Timed> timed_;
   Seconds last_unloaded_ = std::chrono::milliseconds(10);
   Seconds unloaded_latency_ = last_unloaded_;

@@ -155,6 +155,14 @@ TEST(RequestShares, AClientThatIsAloneKeepsTheLogBusyHoweverFarAwayTheMembersAre
   }
 }
 
+TEST(RequestShares, ALargeWriteGoesToTheLeaderWhileTheOneBeforeItComesBack) {
+  ModelLog log;
+  log.write_time = log.delay = milliseconds(1000);  // each way of a thin link
+  for (int i = 0; i < 6; ++i) log.Write({Claim::kClient, {1, 1}}, 1'000'000);
+  log.Run(milliseconds(7100));
+  EXPECT_EQ(log.ended[1], 6);
+}
+
 TEST(RequestShares, WithoutAQuietWriterTheLogGetsLargeBatches) {
   ModelLog log;
   FloodLog(&log, 2000, 100);
