@@ -52,7 +52,7 @@ std::string DescribeExposure(const ServerOptions& options, bool needs_login) {
                       "--peer-cert-file and --peer-trusted-ca-file, and https://)");
   }
   if (dangers.empty()) return "";
-  return "this node is open to others: " + Join(dangers, "; ") + "; see docs/operate/users.md";
+  return "this node is open to others: " + Join(dangers, "; ") + "; see docs/operate/security.md";
 }
 
 // A limit of 1 also keeps the kernel from piping a core to a program (core(5)); 0 would not.

@@ -332,7 +332,7 @@ class Examination {
     RefusedReads(member);
     const double open = MetricOf(member, "process_open_fds");
     const double limit = MetricOf(member, "process_max_fds");
-    // A node keeps up to 1,728 descriptors for itself (docs/operate/sizing.md, "Connections").
+    // A node keeps up to 1,760 descriptors for itself (docs/operate/sizing.md, "Connections").
     if (limit - open >= 3000) return;
     Warning(fmt::format("{} uses {:.0f} of {:.0f} file descriptors", NameOf(member), open, limit),
             "New clients are refused when they run out. Raise LimitNOFILE= in the systemd unit, or "
