@@ -10,7 +10,7 @@ namespace raftkv::server {
 // each member would take the others' queues for the log's usual speed, and add its own.
 bool WriteWindow::IsUnloaded() const {
   constexpr uint64_t kUsualMembers = 3;
-  return running_ < limits_.cost_min && backlog_ <= kUsualMembers * (writes_ + 1);
+  return running_ < size_min_ && backlog_ <= kUsualMembers * (writes_ + 1);
 }
 
 void WriteWindow::Adapt(const Timed& timed, Time now) {
@@ -36,8 +36,9 @@ void WriteWindow::Adapt(const Timed& timed, Time now) {
   }
   // A slow link idles in one direction unless two large writes may run: one can then travel to the
   // leader while the other comes back.
-  if (latency > kSlow && running_ > running_small_)
-    size_ = std::clamp(last_large_ + limits_.cost_min, size_, limits_.cost_max);
+  const bool needs_two = latency > kSlow && running_ > running_small_;
+  size_min_ = std::min(limits_.cost_min + (needs_two ? last_large_ : 0), limits_.cost_max);
+  size_ = std::max(size_, size_min_);
 }
 
 }  // namespace raftkv::server

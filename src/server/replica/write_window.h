@@ -80,6 +80,7 @@ class WriteWindow {
 
   const WriteWindowLimits limits_;
   uint64_t size_ = limits_.cost_first;
+  uint64_t size_min_ = limits_.cost_min;
   uint64_t backlog_ = 0;
   uint64_t writes_ = 0;   // that are running
   uint64_t running_ = 0;  // their cost

@@ -155,6 +155,16 @@ TEST(RequestShares, AClientThatIsAloneKeepsTheLogBusyHoweverFarAwayTheMembersAre
   }
 }
 
+TEST(RequestShares, TheWindowForLargeWritesGrowsAgainAfterTheMembersHaveBecomeSlow) {
+  ModelLog log;
+  FloodLog(&log, 200, 40'000);
+  log.delay = milliseconds(300);
+  log.Run(milliseconds(20'000));
+  log.ended.clear();
+  log.Run(milliseconds(3010));
+  EXPECT_GE(log.ended[1], 1900) << "each of the 200 writers has time for ten writes";
+}
+
 TEST(RequestShares, ALargeWriteGoesToTheLeaderWhileTheOneBeforeItComesBack) {
   ModelLog log;
   log.write_time = log.delay = milliseconds(1000);  // each way of a thin link
