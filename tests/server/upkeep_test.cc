@@ -257,7 +257,7 @@ TEST(UpkeepTest, KeepsMoreEntriesToSpareAFollowerALargeSnapshot) {
 
 TEST(UpkeepTest, KeepsNoMoreEntriesIfTheyAreOfUnknownSizeOrOfNoUse) {
   const auto kept = [](uint64_t applied_at_start, uint64_t held_by_all) {
-    constexpr uint64_t kLast = 90'000;
+    constexpr uint64_t kLast = 150'000;
     Fake node;
     UpkeepOptions options = Options();
     options.log_tail_entries = 5000;
@@ -272,10 +272,10 @@ TEST(UpkeepTest, KeepsNoMoreEntriesIfTheyAreOfUnknownSizeOrOfNoUse) {
     }
     return kLast - node.cuts.at(node.cuts.size() - 1).value();
   };
-  EXPECT_EQ(kept(2000, 60'000), 30'000u);
+  EXPECT_EQ(kept(2000, 120'000), 30'000u);
   EXPECT_EQ(kept(2000, 0), 76'800u) << "a new leader has not heard from the member yet";
   EXPECT_EQ(kept(2000, 500), 5000u) << "the member needs a snapshot anyway";
-  EXPECT_EQ(kept(89'000, 60'000), 5000u) << "the entries are from before the start";
+  EXPECT_EQ(kept(149'000, 120'000), 5000u) << "the entries are from before the start";
 }
 
 TEST(UpkeepPlanTest, TheLeaderKeepsWhatAFollowerMayAskFor) {
