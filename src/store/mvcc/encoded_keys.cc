@@ -59,21 +59,22 @@ class ShortFields {
   }
   // Adds what comes before the bytes of a field.
   void AddLength(int field, size_t size) { Add(BytesTag(field), size); }
-  void MoveTo(std::string* out) { out->append(bytes_.data(), std::exchange(size_, 0)); }
+  void MoveTo(std::string* out) {
+    out->append(reinterpret_cast<const char*>(bytes_.data()), std::exchange(size_, 0));
+  }
 
  private:
   static constexpr size_t kFieldsMax = 4;
 
   void Add(char tag, uint64_t number) {
     if (number == 0) return;
-    size_t size = size_;
-    bytes_[size++] = tag;
-    for (; number >= 0x80; number >>= 7) bytes_[size++] = static_cast<char>(number | 0x80);
-    bytes_[size] = static_cast<char>(number);
-    size_ = size + 1;
+    uint8_t* const begin = bytes_.data() + size_;
+    *begin = static_cast<uint8_t>(tag);
+    size_ += static_cast<size_t>(
+        google::protobuf::io::CodedOutputStream::WriteVarint64ToArray(number, begin + 1) - begin);
   }
 
-  std::array<char, kFieldsMax * (1 + kVarintBytesMax)> bytes_;
+  std::array<uint8_t, kFieldsMax * (1 + kVarintBytesMax)> bytes_;
   size_t size_ = 0;
 };
 
