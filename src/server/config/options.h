@@ -129,7 +129,7 @@ struct ServerOptions {
   bool may_found_cluster = false;  // auto
   // How many log entries to keep after they are durably applied, for followers that lag a little.
   uint64_t snapshot_catchup_entries = 5000;
-  bool catchup_entries_may_grow = false;  // with the store, unless the operator has set the flag
+  bool catchup_entries_may_grow = false;  // True unless the operator has set that number.
   uint64_t snapshot_catchup_bytes = 128ull << 20;  // at most about this many bytes of them
   // The applied state is flushed when a restart would have to replay more than any of these. The
   // last one is the CPU time that applying the entries took.
