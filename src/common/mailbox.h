@@ -26,7 +26,7 @@ class Mailbox {
       std::lock_guard lock(mutex_);
       if (closed_ || items_.size() >= capacity_) return false;
       items_.push_back(std::move(item));
-      if (items_.size() > 1) return true;  // the consumer was woken by the first
+      if (urgent_items() > 1) return true;  // the consumer was woken by the first
     }
     ready_.notify_one();
     return true;
@@ -38,7 +38,21 @@ class Mailbox {
       std::lock_guard lock(mutex_);
       if (closed_) return false;
       items_.push_back(std::move(item));
-      if (items_.size() > 1) return true;
+      if (urgent_items() > 1) return true;
+    }
+    ready_.notify_one();
+    return true;
+  }
+
+  // Works like Push, but does not wake a consumer that lets such items wait. It gets them, in order,
+  // when something else wakes it.
+  bool PushNote(T item) {
+    {
+      std::lock_guard lock(mutex_);
+      if (closed_) return false;
+      items_.push_back(std::move(item));
+      ++notes_;
+      if (notes_may_wait_ || urgent_items() > 1) return true;
     }
     ready_.notify_one();
     return true;
@@ -46,18 +60,21 @@ class Mailbox {
 
   // Moves everything that waits to `out` (cleared first), in order. Waits until there is something,
   // until `deadline` (if given), or until Close. Returns false only when the mailbox is closed and
-  // empty.
+  // empty. With `notes_may_wait`, items from PushNote don't end the wait.
   bool Drain(std::vector<T>* out,
-             std::optional<std::chrono::steady_clock::time_point> deadline = std::nullopt) {
+             std::optional<std::chrono::steady_clock::time_point> deadline = std::nullopt,
+             bool notes_may_wait = false) {
     out->clear();
     std::unique_lock lock(mutex_);
-    auto has_news = [this] { return !items_.empty() || closed_; };
+    notes_may_wait_ = notes_may_wait;
+    auto has_news = [this] { return urgent_items() > 0 || closed_; };
     if (deadline) {
       ready_.wait_until(lock, *deadline, has_news);
     } else {
       ready_.wait(lock, has_news);
     }
     std::swap(*out, items_);
+    notes_ = 0;
     return !out->empty() || !closed_;
   }
 
@@ -66,6 +83,7 @@ class Mailbox {
     out->clear();
     std::lock_guard lock(mutex_);
     std::swap(*out, items_);
+    notes_ = 0;
     return !out->empty() || !closed_;
   }
 
@@ -84,10 +102,14 @@ class Mailbox {
   }
 
  private:
+  size_t urgent_items() const { return items_.size() - (notes_may_wait_ ? notes_ : 0); }
+
   const size_t capacity_;
   mutable std::mutex mutex_;
   std::condition_variable ready_;
   std::vector<T> items_;
+  size_t notes_ = 0;  // how many of items_ are from PushNote
+  bool notes_may_wait_ = false;
   bool closed_ = false;
 };
 

@@ -26,6 +26,40 @@ TEST(Mailbox, DrainReturnsAtTheDeadline) {
   EXPECT_TRUE(out.empty());
 }
 
+TEST(Mailbox, NotesWaitForTheDeadline) {
+  Mailbox<int> mailbox(4);
+  mailbox.PushNote(1);
+  std::vector<int> out;
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(20);
+  ASSERT_TRUE(mailbox.Drain(&out, deadline, /*notes_may_wait=*/true));
+  EXPECT_GE(std::chrono::steady_clock::now(), deadline);
+  EXPECT_EQ(out, std::vector<int>{1});
+}
+
+// The consumer has no deadline, so a missed wake-up hangs this test.
+TEST(Mailbox, NotesComeInOrderWithWhatWakesTheConsumer) {
+  Mailbox<int> mailbox(4);
+  Mailbox<std::vector<int>> received(0);
+  constexpr int kRounds = 1000;
+  std::jthread consumer([&] {
+    std::vector<int> out;
+    for (int round = 0; mailbox.Drain(&out, std::nullopt, round % 2 == 0); ++round)
+      received.Push(out);
+  });
+  std::vector<std::vector<int>> got;
+  for (int round = 0; round < kRounds; ++round) {
+    std::vector<int> sent{round};
+    mailbox.PushNote(round);
+    if (round % 2 == 0) {
+      sent.push_back(-1);
+      round % 4 == 0 ? mailbox.Push(-1) : mailbox.TryPush(-1);
+    }
+    received.Drain(&got);
+    EXPECT_EQ(got, std::vector<std::vector<int>>{sent});
+  }
+  mailbox.Close();
+}
+
 TEST(Mailbox, ClosedIsDrainedThenEnds) {
   Mailbox<int> mailbox(4);
   EXPECT_TRUE(mailbox.Push(1));

@@ -141,6 +141,21 @@ TEST_F(LeaseMemberTest, ALeaseIsNotRenewedWhileItsRevocationWaitsToBeApplied) {
   EXPECT_EQ(ttl_, 0);
 }
 
+TEST_F(LeaseMemberTest, UpdatesAreUrgentOnlyWhileSomethingWaitsForThem) {
+  Log(kLeaseRevoke, Revocation(kLease));
+  EXPECT_FALSE(member_.awaits_backlog());
+  ASSERT_EQ(Renew(), std::nullopt);
+  EXPECT_TRUE(member_.awaits_backlog());
+  Apply();
+  EXPECT_FALSE(member_.awaits_backlog());
+
+  last_ = node_.AppendNoop();
+  Restart();
+  EXPECT_TRUE(member_.awaits_backlog());
+  Apply();
+  EXPECT_FALSE(member_.awaits_backlog());
+}
+
 // This member has never listed the leases, so it must read them from the database.
 class LeaseFollowerTest : public LeaseMemberTest {
  protected:

@@ -93,6 +93,11 @@ class LeaseMember {
   // Reports what is in the log and not yet applied. Pass every update, in order, and after the
   // events of the entries that it calls applied.
   void OnBacklog(const BacklogUpdate& update);
+  // Returns whether an update is needed at once. Otherwise it may wait until just before the next input
+  // or the next Work.
+  bool awaits_backlog() const {
+    return !waiting_.empty() || backlog_.is_replaying() || !backlog_.is_complete();
+  }
   // Handles a question from another member. OnAnswer handles the leader's answer.
   void OnQuestion(NodeId from, const LeaseRelay::Sent& question);
   void OnAnswer(const LeaseAnswer& answer);

@@ -53,7 +53,8 @@ void LeaseLoop::OnRoleChange(const raft::RoleChange& change) {
 }
 
 void LeaseLoop::OnBacklog(BacklogUpdate update) {
-  Post([this, update = std::move(update)] { member_.OnBacklog(update); });
+  // A lease command or a setting brings up to three updates, and waking the thread costs more than they do.
+  mailbox_.PushNote([this, update = std::move(update)] { member_.OnBacklog(update); });
 }
 
 void LeaseLoop::OnFrame(NodeId from, peer::v1::Frame&& frame) {
@@ -79,7 +80,7 @@ void LeaseLoop::Run() {
   std::vector<Task> tasks;
   Clock::time_point next = Clock::now();
   Clock::time_point next_look{};
-  while (mailbox_.Drain(&tasks, std::min(next, next_look))) {
+  while (mailbox_.Drain(&tasks, std::min(next, next_look), !member_.awaits_backlog())) {
     Clock::time_point now = Clock::now();
     turn_began_ = now;
     member_.SetTime(now);
