@@ -36,7 +36,17 @@ TEST(Mailbox, NotesWaitForTheDeadline) {
   EXPECT_EQ(out, std::vector<int>{1});
 }
 
-// The consumer has no deadline, so a missed wake-up hangs this test.
+// In the next two tests the consumer has no deadline, so a missed wake-up hangs them.
+TEST(Mailbox, ManyNotesWakeTheConsumer) {
+  Mailbox<int> mailbox(4);
+  std::jthread producer([&] {
+    for (size_t i = 0; i < Mailbox<int>::kNotesMax; ++i) mailbox.PushNote(0);
+  });
+  std::vector<int> out;
+  ASSERT_TRUE(mailbox.Drain(&out, std::nullopt, /*notes_may_wait=*/true));
+  EXPECT_EQ(out.size(), Mailbox<int>::kNotesMax);
+}
+
 TEST(Mailbox, NotesComeInOrderWithWhatWakesTheConsumer) {
   Mailbox<int> mailbox(4);
   Mailbox<std::vector<int>> received(0);

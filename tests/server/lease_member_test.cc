@@ -361,6 +361,7 @@ TEST_F(LeaseMemberTest, ARevocationThatDoesNotFitTheBacklogStillCounts) {
        store::EncodeCommand(kLeaseExpire, 1, {}, store::EncodeLeaseExpiry(many)));
   Log(kLeaseRevoke, Revocation(kLease));
   Commit();
+  EXPECT_TRUE(member_.awaits_backlog());
   EXPECT_EQ(Renew(), std::nullopt);
   Apply();
   EXPECT_EQ(ttl_, 0);

@@ -93,8 +93,8 @@ class LeaseMember {
   // Reports what is in the log and not yet applied. Pass every update, in order, and after the
   // events of the entries that it calls applied.
   void OnBacklog(const BacklogUpdate& update);
-  // Returns whether an update is needed at once. Otherwise it may wait until just before the next input
-  // or the next Work.
+  // Returns whether a question, the pause during a replay, or a new leader may be waiting for an update.
+  // Otherwise an update can be passed as late as just before the next input or the next Work.
   bool awaits_backlog() const {
     return !waiting_.empty() || backlog_.is_replaying() || !backlog_.is_complete();
   }
