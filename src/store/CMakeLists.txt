@@ -8,7 +8,7 @@ raftkv_library(raftkv_engine
     engine/added_tables.cc engine/directory_lock.cc engine/engine.cc engine/engine_kv.cc engine/engine_options.cc
     engine/identity_codec.cc engine/info_log.cc engine/iterator.cc engine/kv_prefix.cc
     engine/state_size.cc merges/merge_executor.cc merges/merge_planner.cc
-    merges/rewrite.cc merges/tier_plan.cc files/reserve_file_system.cc
+    merges/rewrite.cc merges/tier_plan.cc files/held_files.cc files/reserve_file_system.cc
     files/scan_file_system.cc files/metered_file_system.cc engine/write_room.cc
     engine/entry_list.cc engine/memtable.cc
   DEPENDS raftkv_common raftkv_rocksdb spdlog::spdlog PkgConfig::XXHASH)

@@ -2,12 +2,14 @@
 
 #include <set>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
 #include "store/engine/background_error_log.h"
 #include "store/engine/merge_guard.h"
 #include "store/engine/table_cuts.h"
+#include "store/files/held_files.h"
 
 namespace raftkv::store {
 namespace {
@@ -145,10 +147,20 @@ MergeResult MergeExecutor::Run(const MergeJob& job, std::atomic<bool>* canceled)
   auto* const family = job.lane == MergeJob::kLog ? engine_->raft_log() : kv.get();
   MergeGuard* const guard = engine_->merge_guard();
   if (guard != nullptr && job.lane == MergeJob::kMain) guard->SetFloor(job.keep_free_bytes);
+  HeldFiles inputs;
+  if (job.freed_bytes_per_second > 0) {
+    for (const std::string& name : job.tables) inputs.Add(engine_->db()->GetName() + "/" + name);
+  }
   const rocksdb::Status status = job.kind == MergeJob::Kind::kTables
                                      ? MergeTables(engine_->db(), family, job, canceled, &outputs)
                                      : MergeRange(engine_->db(), family, job, canceled);
-  if (status.ok()) return outputs.size();
+  if (status.ok()) {
+    inputs.Release(job.freed_bytes_per_second, [canceled](std::chrono::microseconds pause) {
+      std::this_thread::sleep_for(pause);
+      return !*canceled;
+    });
+    return outputs.size();
+  }
   if (status.IsAborted() || status.IsInvalidArgument())
     return Status(Code::kUnavailable, status.ToString());
   // RocksDB would leave what the merge has written for up to six hours.

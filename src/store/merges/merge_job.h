@@ -92,6 +92,8 @@ struct MergeJob {
   bool rewrites_last_level = false;  // even where no newer table overlaps it
   double blob_share = 0;             // of the blob files, oldest first, whose values are moved
   uint64_t keep_free_bytes = 0;
+  // How fast the space of `tables` is freed afterwards, which is part of the job. 0, or a cancel: at once.
+  uint64_t freed_bytes_per_second = 0;
 };
 
 // The number of tables that kTables has written. The errors kResourceExhausted (no room), kUnavailable

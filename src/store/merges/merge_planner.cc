@@ -19,6 +19,8 @@ constexpr seconds kRewriteRestMin(5);
 constexpr uint64_t kBlobGrowthMebibytes = 128;
 // Level 0 can't be merged down during a merge of all tables, so that must end before flushes stall writes.
 constexpr uint64_t kOneMergeMebibytesMax = 2048;
+// Any slower, and a node under full load would need its next merge of all tables before it is done.
+constexpr uint64_t kFreedMebibytesPerSecond = 128;
 constexpr size_t kFlushesBetweenSteps = 6;  // an upper estimate
 
 bool HasMuchGarbage(const StateSize& size) {
@@ -261,7 +263,10 @@ std::optional<MergeJob> MergePlanner::NextTierJob(const MergeFacts& facts) {
     return job;
   }
   std::optional<MergeJob> job = MergeOfAllTables(options_, facts);
-  if (job) merged_ = job->tables;
+  if (!job) return std::nullopt;
+  merged_ = job->tables;
+  // Nobody waits for this space. Step cancels the job if that changes.
+  job->freed_bytes_per_second = kFreedMebibytesPerSecond * options_.mebibyte;
   return job;
 }
 

@@ -1,6 +1,7 @@
 // Merges in tiers on a real database, whose contents are compared with a map. Time is by hand.
 #include <atomic>
 #include <filesystem>
+#include <fstream>
 #include <functional>
 #include <future>
 #include <map>
@@ -10,6 +11,7 @@
 
 #include "common/rng.h"
 #include "store/engine/engine_options.h"
+#include "store/files/held_files.h"
 #include "store/files/reserve_file_system.h"
 #include "store/merges/tier_plan.h"
 #include "wal/hooked_fs.h"
@@ -115,6 +117,15 @@ class TierMergerTest : public ::testing::Test {
     return count;
   }
 
+  // Returns how many deleted tables still take space.
+  size_t HeldTables() const {
+    size_t count = 0;
+    std::ifstream maps("/proc/self/maps");
+    for (std::string line; std::getline(maps, line);)
+      count += line.find(path_) != std::string::npos && line.ends_with(".sst (deleted)");
+    return count;
+  }
+
   void ExpectContents(int keys = kKeys) {
     for (int i = 0; i < keys; ++i) {
       const std::string key = std::to_string(i);
@@ -162,6 +173,38 @@ TEST_F(TierMergerTest, TablesAreJoinedWhileAllOthersAreBeingMerged) {
   ExpectContents();
   Release();
   EXPECT_EQ(Level0Tables(), 1);
+}
+
+TEST_F(TierMergerTest, TheOldTablesAreFreedGraduallyUntilTheJobIsCanceled) {
+  for (int i = 0; i < 15; ++i) AddTable(80);
+  store::MergeJob job = merges_->Plan().jobs.at(0);
+  ASSERT_GT(job.freed_bytes_per_second, 0);
+  job.freed_bytes_per_second = 1;
+  held_ = std::async(std::launch::async, [&] { return merges_->executor.Run(job, &canceled_); });
+  WaitUntil([&] { return HeldTables() == job.tables.size(); });
+  EXPECT_EQ(Level0Tables(), 0);
+  ExpectContents();
+  canceled_ = Step(/*free_bytes=*/1 << 30).cancels;
+  EXPECT_TRUE(canceled_.exchange(true));
+  EXPECT_TRUE(held_.get().ok());
+  EXPECT_EQ(HeldTables(), 0);
+}
+
+TEST_F(TierMergerTest, HeldFilesGoOneByOneAtTheGivenRate) {
+  store::HeldFiles files;
+  for (const char* name : {"/a.sst", "/b.sst"}) {
+    std::ofstream(path_ + name) << std::string(1000, 'x');
+    files.Add(path_ + name);
+    std::filesystem::remove(path_ + name);
+  }
+  files.Add(path_ + "/missing.sst");
+  std::map<size_t, int64_t> waited_us;  // by the number of files that were held meanwhile
+  files.Release(/*bytes_per_second=*/8000, [&](std::chrono::microseconds pause) {
+    waited_us[HeldTables()] += pause.count();
+    return true;
+  });
+  EXPECT_EQ(waited_us, (std::map<size_t, int64_t>{{1, 125'000}, {2, 125'000}}));
+  EXPECT_EQ(HeldTables(), 0);
 }
 
 TEST_F(TierMergerTest, AnInterruptedMergeLeavesNothingBehindAndIsRepeated) {
