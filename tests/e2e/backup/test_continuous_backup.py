@@ -1,12 +1,15 @@
 """--backup-to, and raftkvctl backup list, verify and restore."""
 
+import concurrent.futures
 import shutil
+import signal
 import socket
 import time
 
 import pytest
 from harness.backups import QUICK, backup_findings, moment, restored, series_in, values, verified, wait_backed_up
 from harness.clock import set_clock
+from harness.slow_disk import SlowDisk
 from harness.tiers import assert_below
 from harness.tools import raftkvctl, run_raftkvctl
 from harness.wait import wait_until
@@ -130,6 +133,31 @@ def test_a_place_that_never_answers_holds_up_neither_writes_nor_the_log_nor_a_st
         code, seconds = node.stop()
         assert code == 0
         assert_below(seconds, 5, "seconds to stop", loose=7)  # A stop that ignores the silence waits for 7 s.
+
+
+def test_a_stop_finishes_the_backup_while_a_merge_hangs(make_cluster, tmp_path):
+    place = tmp_path / "backup"
+    node = make_cluster(1, backup_to=place, backup_lag="10m").nodes[0]
+    disk = SlowDisk(node)
+    node.start().wait_ready()
+    for number in range(50):
+        node.client.put(b"old/%d" % number, bytes(1000))
+    raftkvctl([node], "backup", "now")
+    node.client.invoke("Maintenance/Defragment")
+    # A stop does wait for flushes and their reads. After this one, only a merge reads the table of the keys from disk.
+    wait_until(lambda: node.metric("raftkv_log_flushes_total"), "the log is flushed")
+    [table] = [path for path in node.db_dir.glob("*.sst") if b"raft_" not in path.read_bytes()]
+    disk.hang("reads", suffix=table.name)
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        try:
+            threads.submit(node.client.invoke, "Maintenance/Defragment")
+            wait_until(lambda: disk.delayed_calls, "the merge hangs")
+            node.client.put(b"new", b"v")
+            node.signal(signal.SIGTERM)
+            wait_until(lambda: b"new" in restored(place), "the backup has the last write")
+        finally:
+            disk.heal()
+    assert node.process.wait(30) == 0
 
 
 def test_a_cluster_made_anew_with_the_same_flags_does_not_continue_the_old_backup(make_cluster, tmp_path):
