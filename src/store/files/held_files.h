@@ -20,8 +20,8 @@ class HeldFiles {
   // Call this before the file is deleted. A file that can't be mapped is left out.
   void Add(const std::string& path);
 
-  // Lets go of the files one by one, at `bytes_per_second`. Calls `pause` for the waits between them,
-  // which are short. If it returns false, the rest go at once.
+  // Lets go of the files one by one, at `bytes_per_second`, which must not be 0 if there are any.
+  // Waits between them by calling `pause` with short times. If that returns false, the rest go at once.
   void Release(uint64_t bytes_per_second,
                const std::function<bool(std::chrono::microseconds)>& pause);
 

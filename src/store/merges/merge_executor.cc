@@ -143,7 +143,7 @@ MergeResult MergeExecutor::Run(const MergeJob& job, std::atomic<bool>* canceled)
     RAFTKV_RETURN_IF_ERROR(engine_->FlushKv());
     return outputs.size();
   }
-  const FamilyHandle kv = engine_->kv();
+  FamilyHandle kv = engine_->kv();
   auto* const family = job.lane == MergeJob::kLog ? engine_->raft_log() : kv.get();
   MergeGuard* const guard = engine_->merge_guard();
   if (guard != nullptr && job.lane == MergeJob::kMain) guard->SetFloor(job.keep_free_bytes);
@@ -155,6 +155,7 @@ MergeResult MergeExecutor::Run(const MergeJob& job, std::atomic<bool>* canceled)
                                      ? MergeTables(engine_->db(), family, job, canceled, &outputs)
                                      : MergeRange(engine_->db(), family, job, canceled);
   if (status.ok()) {
+    kv.reset();  // If a snapshot replaces the family meanwhile, this would keep all its tables.
     inputs.Release(job.freed_bytes_per_second, [canceled](std::chrono::microseconds pause) {
       std::this_thread::sleep_for(pause);
       return !*canceled;

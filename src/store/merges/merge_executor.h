@@ -25,7 +25,7 @@ class MergeExecutor {
   Status TakeDamage();
   // Costs nothing unless the settings or the family have changed.
   Status Apply(const MergeSettings& settings);
-  // Takes as long as the merge, unless `canceled` is set meanwhile.
+  // Takes as long as the merge and the freeing of its old tables, unless `canceled` is set meanwhile.
   MergeResult Run(const MergeJob& job, std::atomic<bool>* canceled) const;
 
  private:

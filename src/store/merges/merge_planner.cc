@@ -265,7 +265,7 @@ std::optional<MergeJob> MergePlanner::NextTierJob(const MergeFacts& facts) {
   std::optional<MergeJob> job = MergeOfAllTables(options_, facts);
   if (!job) return std::nullopt;
   merged_ = job->tables;
-  // Nobody waits for this space. Step cancels the job if that changes.
+  // Step cancels the job if the disk runs short of space, or if somebody asks for a defragmentation.
   job->freed_bytes_per_second = kFreedMebibytesPerSecond * options_.mebibyte;
   return job;
 }
