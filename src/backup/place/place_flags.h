@@ -17,8 +17,8 @@ inline void AddPlaceFlags(CLI::App* app, PlaceOptions* options, bool has_short_n
   add("key-file", &options->key_file,
       "The backup is encrypted with the key in this file; make one with 'openssl rand -hex 32'");
   add("old-key-file", &options->old_key_files,
-      "Files with earlier keys, which only decrypt, separated by commas; 'none' also accepts files "
-      "that are not encrypted")
+      "Files with earlier keys, separated by commas, which are used only to decrypt; 'none' also "
+      "accepts backup files that are not encrypted")
       ->join(',');
   add("s3-endpoint", &options->s3_endpoint,
       "URL of the S3 server (default: $AWS_ENDPOINT_URL, or else Amazon's)");
@@ -27,21 +27,22 @@ inline void AddPlaceFlags(CLI::App* app, PlaceOptions* options, bool has_short_n
   add("s3-secret-key", &options->s3_secret_key,
       "Secret key; other users of the machine can see flags (default: $AWS_SECRET_ACCESS_KEY)");
   add("s3-credentials-file", &options->s3_credentials_file,
-      "File with both keys, in AWS's format (default: $AWS_SHARED_CREDENTIALS_FILE)");
+      "File with the access key and the secret key, in AWS's format (default: "
+      "$AWS_SHARED_CREDENTIALS_FILE)");
   add("s3-ca-file", &options->s3_ca_file, "CAs of the S3 server (default: the system's)");
   add("s3-address-style", &options->s3_address_style,
       "'path' for HOST/BUCKET, or 'virtual' for BUCKET.HOST (default: virtual at Amazon, path with "
       "an endpoint)");
   add("s3-sse", &options->s3_sse,
-      "Ask the store to encrypt new files: AES256, aws:kms or aws:kms:dsse (default: as the bucket "
-      "is set up)");
-  add("s3-kms-key-id", &options->s3_kms_key_id, "Ask the store to encrypt with this KMS key");
+      "Server-side encryption for new files: AES256, aws:kms or aws:kms:dsse (default: the "
+      "bucket's setting)");
+  add("s3-kms-key-id", &options->s3_kms_key_id, "KMS key for server-side encryption");
   add("s3-web-identity-token-file", &options->s3_web_identity_token_file,
       "Get credentials from STS for the token in this file (default: "
       "$AWS_WEB_IDENTITY_TOKEN_FILE)");
   add("s3-role-arn", &options->s3_role_arn, "Role of the web identity (default: $AWS_ROLE_ARN)");
   add("s3-sts-endpoint", &options->s3_sts_endpoint,
-      "URL of STS (default: $AWS_ENDPOINT_URL_STS, or Amazon's for a bucket there)");
+      "URL of STS (default: $AWS_ENDPOINT_URL_STS, or Amazon's if the bucket is at Amazon)");
 }
 
 }  // namespace raftkv::backup

@@ -113,44 +113,47 @@ Status ResolveMembers(const ClusterFlags& raw, ServerOptions* o,
 void DefineClusterFlags(CLI::App* app, ServerOptions* o, ClusterFlags* raw) {
   app->add_option("--name", o->name, "This member's name; must be in --initial-cluster")
       ->capture_default_str();
-  app->add_option(
-      "--data-dir", o->given_data_dir,
-      "Directory of this node's data, or that of a stopped etcd (default: <name>.raftkv, or "
-      "<name>.etcd if only that exists)");
+  app->add_option("--data-dir", o->given_data_dir,
+                  "This node's data directory, or that of a stopped etcd to migrate from (default: "
+                  "<name>.raftkv, or <name>.etcd if only that exists)");
   app->add_option("--wal-dir", o->etcd_wal_dir,
-                  "Where the stopped etcd kept its log; raftkv's own is in --data-dir");
+                  "When migrating from etcd: the directory of etcd's write-ahead log. raftkv "
+                  "always keeps its own log in --data-dir");
   app->add_option("--listen-client-urls", raw->listen_client_urls,
                   "Where clients are served: gRPC (etcd v3), JSON, REST, health, metrics")
       ->capture_default_str();
-  app->add_option("--advertise-client-urls", raw->advertise_client_urls,
-                  "Client URLs told to others (default: --listen-client-urls)");
-  app->add_option("--listen-peer-urls", raw->listen_peer_urls, "Where other members reach this one")
+  app->add_option(
+      "--advertise-client-urls", raw->advertise_client_urls,
+      "Client URLs to advertise to clients and other members (default: --listen-client-urls)");
+  app->add_option("--listen-peer-urls", raw->listen_peer_urls,
+                  "Where to listen for connections from other members")
       ->capture_default_str();
   app->add_option("--initial-advertise-peer-urls", raw->initial_advertise_peer_urls,
-                  "Peer URLs told to others (default: --listen-peer-urls)");
+                  "Peer URLs to advertise to the other members (default: --listen-peer-urls)");
   app->add_option("--listen-http-urls", raw->listen_http_urls,
-                  "Also serve HTTP here, and no gRPC; 'none': only at --listen-client-urls "
-                  "(default: http://127.0.0.1:2381, if that port is free and there is neither TLS "
-                  "nor --listen-metrics-urls)");
+                  "Additional URLs that serve HTTP but not gRPC; 'none': serve HTTP only at "
+                  "--listen-client-urls (default: http://127.0.0.1:2381, if that port is free and "
+                  "there is neither TLS nor --listen-metrics-urls)");
   app->add_option("--listen-client-http-urls", raw->listen_client_http_urls,
-                  "Also serve HTTP here, and no gRPC, as etcd does");
+                  "Additional URLs that serve HTTP but not gRPC, under etcd's name for the flag");
   app->add_option("--advertise-http-urls", raw->advertise_http_urls,
-                  "HTTP URLs told to others (default: --listen-http-urls)");
+                  "HTTP URLs to advertise (default: --listen-http-urls)");
   app->add_option("--listen-metrics-urls", raw->listen_metrics_urls,
                   "Also serve /metrics, /health, /livez and /readyz here, and nothing else");
   app->add_option("--initial-cluster", raw->initial_cluster,
                   "All members: name=peer-url,... (default: this node alone)");
   app->add_option("--initial-cluster-state", raw->initial_cluster_state,
-                  "'new'; 'existing' for a member that was added to a running cluster; or 'auto', "
-                  "which asks the others and waits until this member is added")
+                  "'new' to form a new cluster; 'existing' to join a running cluster that has "
+                  "added this member; or 'auto' to ask the other members which applies, and wait "
+                  "to be added if necessary")
       ->check(CLI::IsMember({"new", "existing", "auto"}))
       ->capture_default_str();
   app->add_option("--initial-cluster-token", o->initial_cluster_token,
                   "Tells clusters apart: nodes with different tokens refuse each other")
       ->capture_default_str();
   app->add_flag("--hold-upgrades", o->holds_upgrades,
-                "After an upgrade, write only what the former version can read, until raftkvctl "
-                "upgrade finalize; may stay on");
+                "Keep a downgrade possible: after an upgrade, write only what the previous version "
+                "can read, until you run 'raftkvctl upgrade finalize'. Safe to leave on");
   app->add_option("--discovery-srv", o->discovery_srv,
                   "Find the members of a new cluster in this domain's DNS SRV records, in place of "
                   "--initial-cluster");

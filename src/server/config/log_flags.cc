@@ -70,16 +70,17 @@ void DefineLogFlags(CLI::App* app, ServerOptions* options, LogFlags* flags) {
                   "Where the log goes: stderr, stdout, or files (a,b,...)")
       ->capture_default_str();
   app->add_flag("--enable-log-rotation", flags->rotates, "Start a new log file when one is full");
-  app->add_option("--log-rotation-config-json", flags->rotation,
-                  R"(When a log file is full, in MiB, and how many older ones stay (default: )"
-                  R"({"maxsize": 100, "maxbackups": 1000}))");
+  app->add_option(
+      "--log-rotation-config-json", flags->rotation,
+      R"(Size in MiB at which a log file is rotated, and how many old files to keep (default: )"
+      R"({"maxsize": 100, "maxbackups": 1000}))");
   // Not aliases, because a config file may have both names. The later definition wins.
   app->add_option("--experimental-warning-unary-request-duration", flags->slow_request)->group("");
   app->add_option("--experimental-warning-apply-duration", flags->slow_apply)->group("");
   app->add_option("--warning-unary-request-duration", flags->slow_request,
                   "Log requests that take this long (default: 300ms)");
   app->add_option("--warning-apply-duration", flags->slow_apply,
-                  "Also log those that take this long to apply or read (default: 100ms)");
+                  "Also log requests that take this long to apply or to read (default: 100ms)");
 }
 
 Status ResolveLogFlags(const LogFlags& flags, ServerOptions* options,

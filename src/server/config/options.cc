@@ -53,14 +53,14 @@ std::string VersionText(const std::filesystem::path& program) {
 }
 
 void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
-  app->add_option("--etcd-version", o->etcd_version,
-                  "Version of etcd to report, such as 3.6.0, for tools that demand one (default: "
-                  "3.5.13, and a later one to Go clients that would refuse that)")
-      ->check(CLI::Validator(CheckEtcdVersion, ""));
   app->add_option(
-      "--host-whitelist", raw->host_whitelist,
-      "More host names by which HTTP clients may ask for this node (a,b,...); '*': any, "
-      "which lets web pages use the node through a visitor's browser");
+         "--etcd-version", o->etcd_version,
+         "Version of etcd to report, such as 3.6.0, for tools that require a certain version "
+         "(default: 3.5.13, or a later one for Go clients that would refuse 3.5.13)")
+      ->check(CLI::Validator(CheckEtcdVersion, ""));
+  app->add_option("--host-whitelist", raw->host_whitelist,
+                  "Additional host names to accept in the Host header of HTTP requests (a,b,...); "
+                  "'*': any, which lets web pages use the node through a visitor's browser");
   app->add_option(
       "--cors", raw->cors,
       "Web sites whose pages may use this node (https://ui.example,...); '*': any, which "
@@ -74,38 +74,42 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       ->check(CLI::Range(5, 600'000))
       ->capture_default_str();
   app->add_option("--max-request-bytes", o->max_request_bytes,
-                  "Largest request taken, in bytes; at most 50 MiB")
+                  "Maximum size of a request, in bytes; at most 50 MiB")
       ->check(CLI::Range(int64_t{1}, INT64_MAX))
       ->capture_default_str();
-  app->add_option("--max-txn-ops", o->max_txn_ops, "Most operations in one transaction")
+  app->add_option("--max-txn-ops", o->max_txn_ops,
+                  "Maximum number of operations in one transaction")
       ->check(CLI::Range(1U, UINT32_MAX))
       ->capture_default_str();
   app->add_option("--max-watches", o->max_watches,
-                  "Watches on this node, which take about 500 bytes each; more are refused")
+                  "Maximum number of watches on this node; each takes about 500 bytes of memory")
       ->check(CLI::Range(1, 1'000'000'000))
       ->capture_default_str();
   app->add_option("--max-inflight-requests", o->max_inflight_requests,
-                  "Requests being served at once; more are refused as 'too many requests'")
+                  "Maximum number of requests being served at once; more are refused with 'too "
+                  "many requests'")
       ->check(CLI::Range(1, 10'000'000))
       ->capture_default_str();
-  app->add_option("--max-http-requests", o->max_http_requests,
-                  "HTTP requests that are served or wait at once; more are refused")
+  app->add_option(
+         "--max-http-requests", o->max_http_requests,
+         "Maximum number of HTTP requests being served or waiting at once; more are refused")
       ->check(CLI::Range(1, 1'000'000'000))
       ->capture_default_str();
   app->add_option("--max-http-watches", o->max_http_watches,
-                  "Watches, WebSockets and waiting locks over HTTP; more are refused")
+                  "Maximum number of watches, WebSockets and waiting lock requests over HTTP; more "
+                  "are refused")
       ->check(CLI::Range(1, 1'000'000'000))
       ->capture_default_str();
   app->add_flag("--enable-grpc-gateway", o->serves_gateway,
                 "Serve etcd's JSON gateway, /v3/, which the web page needs too (default: true)");
   app->add_option("--processors", o->processors,
-                  "Start event loops and threads for so many processors, or fewer under a small "
-                  "memory limit; 0: those that the node may use")
+                  "Number of processors to start event loops and threads for; a small memory limit "
+                  "lowers it. 0: all that the node may use")
       ->check(CLI::Range(0, 4096))
       ->capture_default_str();
-  app->add_option(
-         "--memory-limit-bytes", o->memory_limit_bytes,
-         "Fit caches and requests into so much memory; 0: that of the container or machine")
+  app->add_option("--memory-limit-bytes", o->memory_limit_bytes,
+                  "Memory limit that caches and requests must fit into; 0: the limit of the "
+                  "container or machine")
       ->check(CLI::Range(uint64_t{0}, uint64_t{1} << 50))
       ->capture_default_str();
   app->add_option(
@@ -114,29 +118,31 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       ->check(CLI::Range(uint64_t{1} << 20, uint64_t{1} << 44))
       ->capture_default_str();
   app->add_option("--memtable-bytes", o->memtable_bytes,
-                  "Memory for applied state not yet flushed; also bounds the replay after a crash")
+                  "Memory for applied writes that are not yet flushed to the database files; also "
+                  "limits how much of the log is replayed after a crash")
       ->check(CLI::Range(uint64_t{1} << 16, uint64_t{1} << 34))
       ->capture_default_str();
-  app->add_option("--wal-bytes-max", o->wal_bytes_max,
-                  "Write-ahead log files kept at most; a start reads all of them")
+  app->add_option(
+         "--wal-bytes-max", o->wal_bytes_max,
+         "Maximum total size of the write-ahead log files, all of which are read at startup")
       ->check(CLI::Range(uint64_t{1} << 20, uint64_t{1} << 40))
       ->capture_default_str();
   // As in etcd 3.6, and before it.
-  app->add_option(
-         "--watch-progress-notify-interval,--experimental-watch-progress-notify-interval",
-         o->watch_progress_interval_ms,
-         "How often watches that want it hear that they have missed nothing: 5s, 10m; at least "
-         "100ms")
+  app->add_option("--watch-progress-notify-interval,--experimental-watch-progress-notify-interval",
+                  o->watch_progress_interval_ms,
+                  "How often an idle watch gets a progress notification, if it asked for them, "
+                  "such as 5s or 10m; at least 100ms")
       ->transform(CLI::Validator(DurationToMs, "DURATION"))
       ->check(CLI::Range(uint64_t{0}, uint64_t{1} << 40))
       ->default_str("10m");
   app->add_option("--session-ttl", o->session_ttl_ms,
-                  "Ask the cluster to remember idle client sessions for so many milliseconds; the "
-                  "leader's flag decides (default: as the cluster does, at first 3600000)")
+                  "Milliseconds until an idle client session expires. The leader's flag applies to "
+                  "the whole cluster (default: keep the cluster's setting, initially 3600000)")
       ->check(CLI::Range(uint64_t{1000}, uint64_t{1} << 40));
-  app->add_option("--max-sessions", o->max_sessions,
-                  "Ask the cluster to remember so many client sessions at once; the leader's flag "
-                  "decides (default: as the cluster does, at first 100000)")
+  app->add_option(
+         "--max-sessions", o->max_sessions,
+         "Maximum number of client sessions, which make retries of writes safe. The leader's flag "
+         "applies to the whole cluster (default: keep the cluster's setting, initially 100000)")
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 32));
   // Version 0.1.0 had it. The empty group hides it from --help.
   app->add_option("--client-threads")->check(CLI::Range(1, 256))->group("");
@@ -145,8 +151,8 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
 // How much log, replay and disk a node may take.
 void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
   app->add_option("--auto-compaction-retention", raw->compaction_retention,
-                  "How much history to keep: 12 (hours), 30m; or a number of revisions; 0: all of "
-                  "it, until somebody compacts it")
+                  "How much key history to keep: a duration such as 30m or 12 (hours), or a number "
+                  "of revisions with --auto-compaction-mode=revision; 0: no automatic compaction")
       ->capture_default_str();
   app->add_option("--auto-compaction-mode", raw->compaction_mode,
                   "What --auto-compaction-retention counts: 'periodic' (time) or 'revision'")
@@ -154,24 +160,29 @@ void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       ->capture_default_str();
   const auto any = CLI::Range(uint64_t{0}, uint64_t{1} << 50);
   app->add_option("--snapshot-catchup-entries", o->snapshot_catchup_entries,
-                  "Entries kept in the log behind the durable applied state, for late followers; "
-                  "without this flag, a large store keeps more while one is behind")
+                  "Log entries to keep after they are applied and flushed, so that a lagging "
+                  "follower can catch up without a snapshot. Unless this flag is set, a large "
+                  "store keeps more while a follower lags")
       ->check(any)
       ->capture_default_str();
   app->add_option("--snapshot-catchup-bytes", o->snapshot_catchup_bytes,
-                  "At most so many bytes of them; of large ones, less while no follower is behind")
+                  "Maximum total size of the log entries kept for lagging followers; fewer bytes "
+                  "are kept while no follower lags")
       ->check(any)
       ->capture_default_str();
   app->add_option("--replay-entries-max", o->replay_entries_max,
-                  "Flush the applied state when a restart would replay more entries")
+                  "Flush to the database files when a restart would have to replay more log "
+                  "entries than this")
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 50))
       ->capture_default_str();
   app->add_option("--replay-bytes-max", o->replay_bytes_max,
-                  "Flush the applied state when a restart would replay more bytes")
+                  "Flush to the database files when a restart would have to replay more bytes of "
+                  "the log than this")
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 50))
       ->capture_default_str();
   app->add_option("--replay-ms-max", o->replay_ms_max,
-                  "Flush the applied state when a restart would replay what took longer to apply")
+                  "Flush to the database files when the entries that a restart would have to "
+                  "replay took more milliseconds of CPU time to apply than this")
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 40))
       ->capture_default_str();
   app->add_option("--snapshot-format", o->snapshot_format,
@@ -180,8 +191,8 @@ void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       ->check(CLI::IsMember({"etcd", "raftkv"}))
       ->capture_default_str();
   app->add_option("--snapshot-rate-bytes", o->snapshot_rate_bytes,
-                  "Bytes a second at which a snapshot is sent to a member, at least 1 MiB; 0: no "
-                  "limit")
+                  "Maximum bytes per second for sending a snapshot to a member, and for writing a "
+                  "full backup; at least 1 MiB, or 0 for no limit")
       ->check(CLI::Range(uint64_t{0}, uint64_t{0}) |
               CLI::Range(uint64_t{1} << 20, uint64_t{1} << 50))
       ->capture_default_str();
@@ -194,14 +205,15 @@ void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
                   "Seconds between comparisons of the members' data; 0: never")
       ->check(any)
       ->capture_default_str();
-  app->add_option("--corrupt-check-time,--experimental-corrupt-check-time", raw->corrupt_check_time,
-                  "The same as a duration, as etcd takes it: 5m, 1h; 0: never");
+  app->add_option(
+      "--corrupt-check-time,--experimental-corrupt-check-time", raw->corrupt_check_time,
+      "Like --corrupt-check-time-s, but a duration such as 5m or 1h, as in etcd; 0: never");
   app->add_option("--defrag-rate-bytes", o->defrag_rate_bytes,
-                  "Bytes a second that defragmentation rewrites; 0: no limit")
+                  "Maximum bytes per second that defragmentation rewrites; 0: no limit")
       ->check(any)
       ->capture_default_str();
   app->add_option("--max-learners,--experimental-max-learners", o->max_learners,
-                  "Most members that do not vote (yet) at once")
+                  "Maximum number of learners (members that do not vote), not counting standbys")
       ->check(CLI::Range(0, INT32_MAX))
       ->capture_default_str();
 }

@@ -68,16 +68,16 @@ PastPoint ParseRestoreTo(const std::string& text) {
 
 void DefineRestoreFlags(CLI::App* app, ServerOptions* options) {
   app->add_flag("--restore-if-empty", options->restores_if_empty,
-                "If all members have empty data directories, restore the cluster from --backup-to; "
-                "may stay on");
+                "If all members have empty data directories, restore the cluster from --backup-to. "
+                "Safe to leave on");
   app->add_option_function<std::string>(
       "--restore-to",
       [options](const std::string& text) { options->restore_to = ParseRestoreTo(text); },
-      "Restore this revision, or a time such as '2027-01-05 14:03 UTC' (default: the newest "
-      "moment)");
-  app->add_option(
-      "--restore-history", options->restore_history,
-      "Restore the history with this id, or the series with this name, where that is in doubt");
+      "With --restore-if-empty: restore to this revision, or to a time such as '2027-01-05 14:03 "
+      "UTC' (default: the latest state in the backup)");
+  app->add_option("--restore-history", options->restore_history,
+                  "With --restore-if-empty: the id of the cluster history, or the name of the "
+                  "backup series, to restore if the choice is ambiguous");
 }
 
 }  // namespace
@@ -121,26 +121,28 @@ void DefineRecoveryFlags(CLI::App* app, ServerOptions* options) {
   BackupOptions& flags = options->backup;
   app->add_option("--backup-to", flags.to.place,
                   "Keep a continuous backup in this directory, or in s3://BUCKET/PREFIX; give all "
-                  "members the same");
-  AddSpan(app, "--backup-lag", &flags.lag_ms, "10s", "How far the backup may be behind");
+                  "members the same backup storage");
+  AddSpan(app, "--backup-lag", &flags.lag_ms, "10s",
+          "How far the backup may lag behind the cluster");
   AddSpan(app, "--backup-full-every", &flags.full_every_ms, "24h",
-          "How often the backup gets a full copy, at least, if anything has changed");
+          "Write a full backup at least this often, if anything has changed");
   AddSpan(app, "--backup-check-every", &flags.check_every_ms, "24h",
-          "How often the leader reads back all that a restore of the newest moment needs");
+          "How often the leader reads back and checks all backup files that are needed to restore "
+          "the latest state");
   AddSpan(app, "--backup-retention", &flags.retention_ms, "7d",
-          "How far back every moment can be restored; older files are deleted");
+          "How far back point-in-time recovery can go; older backup files are deleted");
   app->add_option("--backup-log-bytes", flags.log_bytes_max,
-                  "Log that a member keeps while the backup is behind; beyond it, the backup gets "
-                  "a gap")
+                  "Maximum size of the Raft log that a member keeps so that a lagging backup can "
+                  "catch up; beyond that, the backup gets a gap that can't be restored")
       ->capture_default_str();
   backup::AddPlaceFlags(app, &flags.to, /*has_short_names=*/false);
   DefineRestoreFlags(app, options);
   app->add_flag("--heal", options->heals,
-                "If this member's data is damaged or gone, set it aside and get it from the other "
-                "members; may stay on");
+                "If this member's data is damaged or gone, move what is left aside and get a fresh "
+                "copy from the other members. Safe to leave on");
   app->add_flag("--force-new-cluster", options->forces_new_cluster,
-                "After the loss of a majority: go on with this member alone, and all writes that "
-                "it has");
+                "Recover from a loss of quorum: make this member a cluster of one, with every "
+                "write that it has");
 }
 
 }  // namespace raftkv::server

@@ -51,16 +51,17 @@ void DefinePortFlags(CLI::App* app, const PortFlagNames& names, const std::strin
                      tls::TlsConfig* config, bool* cert_auth, std::string* hostnames) {
   app->add_option(
       names.cert, config->cert_file,
-      "Certificate that " + whom + " are shown, in PEM, followed by those between it and its CA");
-  app->add_option(names.key, config->key_file, "Key to " + names.cert + ", in PEM");
+      "Certificate to present to " + whom + ", in PEM, followed by any intermediate certificates");
+  app->add_option(names.key, config->key_file, "Private key for " + names.cert + ", in PEM");
   app->add_option(names.client_cert, config->client_cert_file,
-                  "Certificate to connect with (default: " + names.cert + ")");
-  app->add_option(names.client_key, config->client_key_file, "Key to " + names.client_cert);
+                  "Client certificate for outgoing connections (default: " + names.cert + ")");
+  app->add_option(names.client_key, config->client_key_file,
+                  "Private key for " + names.client_cert);
   app->add_option(names.ca, config->ca_file,
-                  "CAs in PEM: " + whom + " must show a certificate that one of them signed");
+                  "CAs in PEM: " + whom + " must present a certificate that one of them signed");
   app->add_flag(names.cert_auth, *cert_auth,
-                "Demand certificates; " + names.ca +
-                    " alone does so too. Without it, the system's CAs count");
+                "Require client certificates; setting " + names.ca +
+                    " also requires them. Without that file, the system's CAs are trusted");
   app->add_option(names.crl, config->crl_file,
                   "Refuse the certificates that this revocation list names, in PEM or DER");
   app->add_option(names.hostnames, *hostnames,
@@ -203,12 +204,13 @@ void DefineTlsFlags(CLI::App* app, ServerOptions* options, TlsFlags* flags) {
   app->add_flag(
       "--peer-skip-client-san-verification,--experimental-peer-skip-client-san-verification",
       options->skips_peer_hosts,
-      "Let any certificate from --peer-trusted-ca-file act as a member, whatever its hosts");
+      "Accept any certificate signed by --peer-trusted-ca-file as a member's, without checking its "
+      "host names and addresses");
   app->add_flag("--auto-tls", options->client_auto_tls,
                 "Serve clients with a self-signed certificate, if there is no --cert-file");
   app->add_flag("--peer-auto-tls", options->peer_auto_tls,
                 "Serve other members with a self-signed certificate, if there is no "
-                "--peer-cert-file; theirs are then not verified");
+                "--peer-cert-file; their certificates are then not verified");
   app->add_option("--self-signed-cert-validity", options->self_signed_years,
                   "Years for which the certificates of --auto-tls and --peer-auto-tls are valid")
       ->capture_default_str();
