@@ -28,7 +28,8 @@ void LogToStandardError() {
 
 int Main(int argc, char** argv) {
   CLI::App app(
-      "raftkv-dump: look at a node's data directory, a backup or etcd's files, changing nothing",
+      "raftkv-dump: inspect a node's data directory, a backup or etcd's files, without changing "
+      "them",
       "raftkv-dump");
   app.footer("Exit codes: 0 all is well; 1 problems were found in the directory; 2 could not run.");
   app.set_version_flag("--version", "raftkv-dump " RAFTKV_VERSION);

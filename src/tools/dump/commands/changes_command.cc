@@ -43,14 +43,14 @@ class ChangesCommand : public Command {
       : Command(
             parent,
             {.name = "changes",
-             .description = "Search the puts and deletes, in order of time. A continuous "
-                            "backup also has those that the cluster has compacted",
+             .description = "Search the puts and deletes, oldest first. A continuous backup also "
+                            "has those that the cluster has compacted",
              .example = "raftkv-dump changes data/n1 --prefix config/ --since '1h ago' --decode"}) {
     AddInput(&input_);
     app()->remove_option(app()->get_option("--backup-at"));
     input_.LeaveBackupUnconverted();
     app()
-        ->add_option("--prefix", query_.keys.keys, "Keys that start so. May be repeated")
+        ->add_option("--prefix", query_.keys.keys, "Only keys with this prefix. May be repeated")
         ->expected(1)
         ->allow_extra_args(false)
         ->take_all();
@@ -64,7 +64,9 @@ class ChangesCommand : public Command {
     AddPointOption(app(), "--until", &query_.until, "Up to this time or revision");
     app()->add_option("--grep", query_.grep, "Only if the old or the new value contains this");
     app()->add_flag("--deleted-only", query_.deleted_only, "Only deletions");
-    app()->add_option("--limit", query_.limit, "At most so many")->check(CLI::PositiveNumber);
+    app()
+        ->add_option("--limit", query_.limit, "Maximum number of results")
+        ->check(CLI::PositiveNumber);
     app()->add_flag("--values", query_.values, "Show the bytes that were written or deleted");
     AddDecode()->excludes("--values");
     replay_.AddTo(app());

@@ -23,7 +23,7 @@ int CouldNotRun(const std::string& message) {
 Command::Command(CLI::App* parent, const About& about)
     : app_(parent->add_subcommand(about.name, about.description)), shape_(about.shape) {
   app_->add_option("-o,-w,--output", output_,
-                   "text, json (one document) or jsonl (a record a line)")
+                   "text, json (one document) or jsonl (one record per line)")
       ->capture_default_str();
   app_->footer("Example:\n  " + about.example);
 }
@@ -35,10 +35,9 @@ void Command::AddDirectory(std::string* path, const std::string& name,
 }
 
 void Command::AddInput(Input* input, const std::string& name) {
-  app_->add_option(
-          name, *input->argument(),
-          "A node's --data-dir, a backup file, a continuous backup (DIR or s3://...), or a "
-          "snapshot or the directory of etcd")
+  app_->add_option(name, *input->argument(),
+                   "A node's --data-dir, a backup file, a continuous backup (DIR or s3://...), or "
+                   "etcd's snapshot or data directory")
       ->required();
   inputs_.push_back(input);
   if (inputs_.size() == 1) AddBackupChoice();
@@ -47,15 +46,15 @@ void Command::AddInput(Input* input, const std::string& name) {
 void Command::AddSalvage() {
   offers_salvage_ = true;
   app_->add_flag("--salvage", salvages_,
-                 "Read all that is readable of damaged files, apply the whole log, and list what "
+                 "Read whatever is readable in damaged files, apply the whole log, and list what "
                  "is missing or in doubt");
   if (inputs_.size() == 1) AddFillFrom();
 }
 
 void Command::AddFillFrom() {
   app_->add_option("--fill-from", fill_from_,
-                   "Fill the gaps that damage has left from another member's directory, a snapshot "
-                   "or the continuous backup. May be repeated")
+                   "Another member's directory, a snapshot or a continuous backup from which to "
+                   "fill the gaps that the damage has left. May be repeated")
       ->allow_extra_args(false);
 }
 

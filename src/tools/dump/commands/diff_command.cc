@@ -486,9 +486,9 @@ class DiffCommand : public Command {
   explicit DiffCommand(CLI::App* parent)
       : Command(parent, {.name = "diff",
                          .description =
-                             "Where two directories, backups or files of etcd differ. Exit "
-                             "code 1 where they do, 0 where they agree on all that both "
-                             "have. Without a revision in common, the newest states are compared",
+                             "Compare two data directories, backups or etcd files. Exits with 1 if "
+                             "they differ, and with 0 if they agree on everything that both have. "
+                             "If they have no revision in common, their newest states are compared",
                          .example = "raftkv-dump diff data/n1 data/n2"}) {
     AddInput(&input_a_, "a");
     AddInput(&input_b_, "b");
@@ -498,14 +498,15 @@ class DiffCommand : public Command {
         ->add_option("--limit", shown_max_,
                      "Show this many differences of the log and of the state (0: all)")
         ->capture_default_str();
-    app()->add_flag("--replay", replay_,
-                    "First apply each log, in a copy, up to what both know to be committed: what "
-                    "was not flushed before a crash is then compared too");
+    app()->add_flag(
+        "--replay", replay_,
+        "First replay each log on a temporary copy, as far as both sides know it to be committed, "
+        "so that writes that were not flushed before a crash are compared too");
     app()->add_flag("--newest", only_newest_,
                     "Compare only the newest keys, values, leases, users and roles, whatever the "
                     "revisions are. Applies each whole log first");
     app()->add_option("--scratch-dir", scratch_parent_,
-                      "Where the copies go (default: $TMPDIR or /tmp)");
+                      "Directory for the temporary copies (default: $TMPDIR or /tmp)");
   }
 
  private:

@@ -14,9 +14,9 @@ DirectoryCommand::DirectoryCommand(CLI::App* parent, const About& about, Live li
   }
   if (live == Live::kRefused) return;
   app()->add_flag("--live", live_,
-                  "Look while the node runs, changing nothing: the log up to now, and of the "
-                  "applied state (kv) what was flushed so far, which may be well behind what the "
-                  "node serves; ask the node for that");
+                  "Read the directory of a running node, without changing it. Sees the log, but "
+                  "only the flushed part of the applied state (kv), which may be far behind what "
+                  "the node serves; for current data, ask the node");
 }
 
 Status DirectoryCommand::Prepare() {

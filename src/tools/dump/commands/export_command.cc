@@ -80,18 +80,19 @@ class ExportCommand : public DirectoryCommand {
  public:
   explicit ExportCommand(CLI::App* app)
       : DirectoryCommand(
-            app, {.name = "export",
-                  .description = "Write all keys and values, with what only the log holds: as JSON "
-                                 "lines, which import takes, or as etcdctl prints them",
-                  .example = "raftkv-dump export data/n1 --out keys.jsonl",
-                  .shape = Shape::kDocument}) {
+            app,
+            {.name = "export",
+             .description = "Write all keys and values to a file, including writes that are only "
+                            "in the log: as JSON lines for 'import', or as etcdctl prints them",
+             .example = "raftkv-dump export data/n1 --out keys.jsonl",
+             .shape = Shape::kDocument}) {
     CLI::App* const options = this->app();
-    options->add_option("--out", out_, "The file to make; replaced in one step if it is there")
+    options->add_option("--out", out_, "The file to write; an existing file is replaced atomically")
         ->required();
     options->add_option("--format", form_, "jsonl, or etcdctl: as 'etcdctl get -w json'")
         ->check(CLI::IsMember({"jsonl", "etcdctl"}))
         ->capture_default_str();
-    options->add_option("--prefix", prefix_, "Only keys that start so");
+    options->add_option("--prefix", prefix_, "Only keys with this prefix");
     options->add_flag("--hex-input", hex_input_, "The prefix is hexadecimal");
     flags_.AddTo(options, /*to_is_required=*/false);
     AddSalvage();

@@ -87,13 +87,13 @@ Json BlobFileJson(const BlobFile& file, const std::string& state) {
 class FilesCommand : public Command {
  public:
   explicit FilesCommand(CLI::App* app)
-      : Command(app, {.name = "files",
-                      .description =
-                          "The tables (SST files), and the blob files with large values: where "
-                          "they belong, what range of keys, log "
-                          "indexes and revisions they hold, and whether they can be read. Works "
-                          "where the directory can't be opened as a whole; levels are then unknown",
-                      .example = "raftkv-dump files data/n1 --verify"}) {
+      : Command(app,
+                {.name = "files",
+                 .description = "List RocksDB's tables (SST files), and the blob files with large "
+                                "values: their column family and level, which keys, log indexes "
+                                "and revisions they hold, and whether they can be read. Works even "
+                                "if the database can't be opened; levels are then unknown",
+                 .example = "raftkv-dump files data/n1 --verify"}) {
     AddDirectory(&path_);
     this->app()->add_flag("--verify", options_.verify, "Check the checksum of every block");
   }

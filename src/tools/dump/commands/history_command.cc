@@ -59,11 +59,10 @@ using Versions = std::map<store::Revision, Version>;
 class HistoryCommand : public DirectoryCommand {
  public:
   explicit HistoryCommand(CLI::App* app)
-      : DirectoryCommand(app,
-                         {.name = "history",
-                          .description = "Every version of a key that is still there, and the log "
-                                         "entries that made them, in order of time",
-                          .example = "raftkv-dump history data/n1 config/limits"}) {
+      : DirectoryCommand(app, {.name = "history",
+                               .description = "Show every stored version of a key, oldest first, "
+                                              "with the log entries that wrote them",
+                               .example = "raftkv-dump history data/n1 config/limits"}) {
     this->app()->add_option("key", key_, "The key")->required();
     this->app()->add_flag("--hex-input", hex_input_, "The key is hexadecimal");
     this->app()->add_flag("--values", values_, "Show the values too");

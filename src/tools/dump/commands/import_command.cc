@@ -17,26 +17,28 @@ namespace {
 class ImportCommand : public Command {
  public:
   explicit ImportCommand(CLI::App* app)
-      : Command(app, {.name = "import",
-                      .description =
-                          "Put the keys of an export (JSON lines) into a running cluster. A key "
-                          "that is there with the same value is left alone, so that an import that "
-                          "was broken off can be run again; one with another value ends it, unless "
-                          "--overwrite is given",
-                      .example = "raftkv-dump import keys.jsonl --endpoints 127.0.0.1:2379",
-                      .shape = Shape::kDocument}) {
+      : Command(app,
+                {.name = "import",
+                 .description =
+                     "Put the keys of an export (JSON lines) into a running cluster. Skips keys "
+                     "that already have the same value, so an interrupted import can be run again. "
+                     "Stops at a key that has a different value, unless --overwrite is given",
+                 .example = "raftkv-dump import keys.jsonl --endpoints 127.0.0.1:2379",
+                 .shape = Shape::kDocument}) {
     CLI::App* const options = this->app();
-    options->add_option("file", file_, "What export wrote")->required();
+    options->add_option("file", file_, "A file that 'raftkv-dump export' wrote")->required();
     options->add_option("--endpoints", endpoints_, "Nodes to ask, host:port, separated by commas")
         ->envname("RAFTKVCTL_ENDPOINTS")
         ->capture_default_str();
     ctl::AddTlsOptions(options, &tls_);
     ctl::AddLoginOptions(options, &login_);
     options->add_flag("--overwrite", overwrite_, "Replace keys that have another value");
-    options->add_flag("--partial", partial_, "Take an export in which keys are missing, too");
+    options->add_flag("--partial", partial_, "Also accept an export in which keys are missing");
     options->add_flag("--no-bump-revision", no_bump_revision_,
                       "Don't raise the revision of an empty cluster above the export's");
-    options->add_option("--command-timeout", timeout_, "For each transaction, with its retries")
+    options
+        ->add_option("--command-timeout", timeout_,
+                     "Timeout for each transaction, including retries")
         ->capture_default_str();
   }
 

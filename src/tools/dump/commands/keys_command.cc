@@ -95,26 +95,25 @@ void PrintVersion(const KeyState& state, const char* type, bool values,
 class KeysCommand : public DirectoryCommand {
  public:
   explicit KeysCommand(CLI::App* app)
-      : DirectoryCommand(
-            app,
-            {.name = "keys",
-             .description = "The keys. What was applied but not flushed before a crash is "
-                            "not in the directory as keys, only in the log: --replay adds it, "
-                            "in a copy",
-             .example = "raftkv-dump keys data/n1 --replay --prefix config/ --values"},
-            Live::kAllowed) {
+      : DirectoryCommand(app,
+                         {.name = "keys",
+                          .description = "List the keys. Writes that were not flushed before a "
+                                         "crash are only in the log; add --replay to include them",
+                          .example = "raftkv-dump keys data/n1 --replay --prefix config/ --values"},
+                         Live::kAllowed) {
     CLI::App* const options = this->app();
-    options->add_option("--prefix", prefix_, "Only keys that start so");
+    options->add_option("--prefix", prefix_, "Only keys with this prefix");
     options
         ->add_option("--range", range_,
-                     "Only keys from the first on and before the second ('': to the last)")
+                     "Only keys in this range: give its start and its end, which is not included "
+                     "('' for no end)")
         ->expected(2)
         ->excludes("--prefix");
     options->add_flag("--hex-input", hex_input_, "Keys on the command line are hexadecimal");
     options->add_flag("--history", history_,
-                      "Every version that is still there, deletions too, newest first");
+                      "Show every stored version, including deletions, newest first");
     options->add_flag("--values", values_, "Show the bytes of values");
-    options->add_option("--limit", limit_, "At most so many");
+    options->add_option("--limit", limit_, "Maximum number of results");
     options->add_option("--revision", revision_, "As of this revision (0: the newest)");
     CLI::Option* const at = AddAtOption(options, &at_)->excludes("--revision");
     at->description(at->get_description() + ". Implies --replay, except with --live");

@@ -26,14 +26,14 @@ class LeasesCommand : public DirectoryCommand {
   explicit LeasesCommand(CLI::App* app)
       : DirectoryCommand(app,
                          {.name = "leases",
-                          .description = "The leases of the applied state, by id. When they end is "
-                                         "not stored: the leader counts that",
+                          .description = "List the leases by id. Their remaining time is not "
+                                         "stored, because only the leader tracks it",
                           .example = "raftkv-dump leases data/n1 --keys"},
                          Live::kAllowed) {
     AddReplay();
     this->app()->add_option("--id", id_text_, "Only this lease, in hexadecimal");
     this->app()->add_flag("--keys", keys_, "Show the keys attached to each");
-    this->app()->add_option("--limit", limit_, "At most so many");
+    this->app()->add_option("--limit", limit_, "Maximum number of results");
   }
 
  private:

@@ -157,7 +157,8 @@ class LogCommand : public DirectoryCommand {
       : DirectoryCommand(
             app,
             {.name = "log",
-             .description = "The Raft log, entry by entry; also that of etcd's directory",
+             .description =
+                 "Print the Raft log, entry by entry; also works on etcd's data directory",
              .example = "raftkv-dump log data/n1 --from 10 --kind command --key config/a --values"},
             Live::kAllowed, Needs::kNode) {
     CLI::App* const flags = this->app();
@@ -169,7 +170,7 @@ class LogCommand : public DirectoryCommand {
     flags->add_option("--key", options_.key, "Only commands that read or write this key");
     flags->add_flag("--hex-input", hex_input_, "The key on the command line is hexadecimal");
     flags->add_option("--grep", options_.grep, "Only entries whose line of text contains this");
-    flags->add_option("--limit", options_.limit, "At most so many");
+    flags->add_option("--limit", options_.limit, "Maximum number of results");
     flags->add_flag("--values", options_.values, "Show the bytes of values");
     flags->add_flag("--raw", options_.raw,
                     "Show the bytes of each record, with header and CRC; not for changes of users, "

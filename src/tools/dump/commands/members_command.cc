@@ -106,9 +106,8 @@ class MembersCommand : public DirectoryCommand {
       : DirectoryCommand(
             app,
             {.name = "members",
-             .description =
-                 "Every configuration that is in the directory with its position in the log, and "
-                 "who belongs to the newest, which is the one in force",
+             .description = "List every cluster configuration in the directory with its position "
+                            "in the log, and the members of the newest, which is the one in force",
              .example = "raftkv-dump members data/n1"},
             Live::kAllowed, Needs::kNode) {
     AddReplay();

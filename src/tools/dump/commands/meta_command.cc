@@ -172,8 +172,8 @@ class MetaCommand : public DirectoryCommand {
       : DirectoryCommand(
             app,
             {.name = "meta",
-             .description = "Whose directory it is, how far log and applied state go, and "
-                            "whether a node would start on it",
+             .description = "Show which member a directory belongs to, where its log and its "
+                            "applied state end, and whether a node would start on it",
              .example = "raftkv-dump meta data/n1",
              .shape = Shape::kDocument},
             Live::kAllowed, Needs::kNode) {

@@ -18,15 +18,15 @@ class ReplayCommand : public DirectoryCommand {
             app,
             {.name = "replay",
              .description =
-                 "Make a new directory with the state as of a time, an index or a revision, for a "
-                 "new cluster: point-in-time recovery. From the stored state and the log; from "
-                 "the log alone where it begins at 1; or from a backup and the log",
+                 "Create a data directory for a new cluster, with the state as of a time, a log "
+                 "index or a revision (point-in-time recovery). Replays the log on top of the "
+                 "stored state, of a backup, or of an empty store if the log begins at index 1",
              .example = "raftkv-dump replay data/n1 --to revision:4711 --out restored \\\n"
                         "    --initial-cluster-token restored-1",
              .shape = Shape::kDocument},
             Live::kRefused, Needs::kNode) {
     flags_.AddTo(this->app(), /*to_is_required=*/true);
-    this->app()->add_option("--out", out_, "The directory to make")->required();
+    this->app()->add_option("--out", out_, "The data directory to create")->required();
     AddNewClusterOptions(this->app(), &cluster_);
   }
 

@@ -29,26 +29,25 @@ class SalvageCommand : public Command {
       : Command(
             app,
             {.name = "salvage",
-             .description =
-                 "Make a directory or a snapshot for a new cluster from all that is readable in "
-                 "damaged files of raftkv or etcd, and list what is missing or in doubt. Exit code "
-                 "1 "
-                 "when anything is. If the cluster still works, heal the member instead",
+             .description = "Recover whatever is readable in damaged files of raftkv or etcd, into "
+                            "a data directory or a snapshot for a new cluster. Lists what is "
+                            "missing or in doubt, and exits with 1 if anything is. If the cluster "
+                            "still works, use 'raftkvctl member heal' instead",
              .example =
                  "raftkv-dump salvage data/n1 --out salvaged --initial-cluster-token salvaged-1"}) {
     CLI::App* const options = this->app();
     options
         ->add_option("dir", path_, "The --data-dir of a node or of etcd, or a snapshot of either")
         ->required();
-    options->add_option("--out", out_, "The directory to make");
+    options->add_option("--out", out_, "The data directory to create");
     options->add_option("--out-snapshot", out_snapshot_,
-                        "The snapshot to make, which both etcd and raftkv restore");
+                        "The snapshot file to create, which both etcd and raftkv can restore");
     AddFillFrom();
     AddBackupChoice();
     AddNewClusterOptions(options, &cluster_);
-    options->add_option(
-        "--scratch-dir", scratch_dir_,
-        "Where to work (default: $TMPDIR or /tmp); it needs about twice the size of the data");
+    options->add_option("--scratch-dir", scratch_dir_,
+                        "Directory for temporary files (default: $TMPDIR or /tmp); they need about "
+                        "twice the size of the data");
   }
 
  private:

@@ -74,16 +74,15 @@ void Show(std::string_view client, const store::SessionRecord& session, const Ti
 class SessionsCommand : public DirectoryCommand {
  public:
   explicit SessionsCommand(CLI::App* app)
-      : DirectoryCommand(
-            app,
-            {.name = "sessions",
-             .description = "The client sessions of the applied state: the last write of "
-                            "each that was applied, and what it was answered",
-             .example = "raftkv-dump sessions data/n1 --limit 20"},
-            Live::kAllowed) {
+      : DirectoryCommand(app,
+                         {.name = "sessions",
+                          .description = "List the client sessions, each with its last applied "
+                                         "write and the response to it",
+                          .example = "raftkv-dump sessions data/n1 --limit 20"},
+                         Live::kAllowed) {
     AddReplay();
     this->app()->add_option("--client", client_, "Only the session of this client id");
-    this->app()->add_option("--limit", limit_, "At most so many");
+    this->app()->add_option("--limit", limit_, "Maximum number of results");
   }
 
  private:

@@ -259,9 +259,9 @@ class SummaryCommand : public DirectoryCommand {
       : DirectoryCommand(
             app,
             {.name = "summary",
-             .description = "One screen: what a restart would serve, whose directory it is, how "
-                            "far log and applied state go, what takes space, and whether it "
-                            "would start",
+             .description = "Summarize a directory on one screen: what the node would serve after "
+                            "a restart, which member it is, where its log and its applied state "
+                            "end, what uses the space, and whether it would start",
              .example = "raftkv-dump summary data/n1",
              .shape = Shape::kDocument},
             Live::kAllowed) {

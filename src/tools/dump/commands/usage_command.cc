@@ -36,27 +36,30 @@ Json UsageJson(const PrefixUsage& node) {
 class UsageCommand : public DirectoryCommand {
  public:
   explicit UsageCommand(CLI::App* parent)
-      : DirectoryCommand(parent,
-                         {.name = "usage",
-                          .description = "Which prefixes take the space, and which the writes",
-                          .example = "raftkv-dump usage data/n1 --picture usage.svg",
-                          .shape = Shape::kDocument},
-                         Live::kAllowed) {
+      : DirectoryCommand(
+            parent,
+            {.name = "usage",
+             .description = "Show which prefixes use the most space, and which get the most writes",
+             .example = "raftkv-dump usage data/n1 --picture usage.svg",
+             .shape = Shape::kDocument},
+            Live::kAllowed) {
     AddReplay();
-    app()->add_option("--prefix", options_.prefix, "Only keys that start so");
+    app()->add_option("--prefix", options_.prefix, "Only keys with this prefix");
     app()
-        ->add_option("--separator", options_.separator, "What ends a part of a key")
+        ->add_option("--separator", options_.separator,
+                     "The separator at which keys are split into prefixes")
         ->capture_default_str();
     app()
-        ->add_option("--depth", options_.depth, "How many parts of a key to tell apart")
+        ->add_option("--depth", options_.depth, "How many levels of prefixes to show")
         ->check(CLI::Range(1, 20))
         ->capture_default_str();
     app()
-        ->add_option("--top", options_.top,
-                     "Of each prefix, show so many of the largest and of the most written parts")
+        ->add_option(
+            "--top", options_.top,
+            "How many of the largest and of the most written prefixes to show under each prefix")
         ->check(CLI::Range(1, 10'000))
         ->capture_default_str();
-    app()->add_option("--picture", picture_, "Also draw it, in this SVG file");
+    app()->add_option("--picture", picture_, "Also draw the result, in this SVG file");
   }
 
  private:

@@ -41,8 +41,8 @@ class UsersCommand : public DirectoryCommand {
   explicit UsersCommand(CLI::App* app)
       : DirectoryCommand(app,
                          {.name = "users",
-                          .description = "Whether authentication is on, what each role allows, and "
-                                         "the users with their roles",
+                          .description = "Show whether authentication is on, the permissions of "
+                                         "each role, and the users with their roles",
                           .example = "raftkv-dump users data/n1"},
                          Live::kAllowed) {
     AddReplay();

@@ -178,22 +178,22 @@ class Verifier {
 class VerifyCommand : public Command {
  public:
   explicit VerifyCommand(CLI::App* parent)
-      : Command(parent,
-                {.name = "verify",
-                 .description = "Whether everything in the directory is as it was written: the "
-                                "files, the Raft log, the applied state, and what they say of each "
-                                "other",
-                 .example = "raftkv-dump verify data/n1 --deep"}) {
+      : Command(parent, {.name = "verify",
+                         .description = "Check that the files, the Raft log and the applied state "
+                                        "are intact, and consistent with each other",
+                         .example = "raftkv-dump verify data/n1 --deep"}) {
     AddInput(&input_);
     ConvertIn(&scratch_parent_);
-    app()->add_flag("--deep,--replay", deep_,
-                    "Also read every block of every table, and make the state anew from the log, "
-                    "in a copy, where the log reaches back to the start");
+    app()->add_flag(
+        "--deep,--replay", deep_,
+        "Also read every block of every table. If the log still begins at index 1, also rebuild "
+        "the state from it in a temporary directory, and compare that with the stored state");
     app()
-        ->add_option("--limit", shown_max_, "Show this many problems of a check (0: all)")
+        ->add_option("--limit", shown_max_,
+                     "Maximum number of problems to show for each check (0: all)")
         ->capture_default_str();
     app()->add_option("--scratch-dir", scratch_parent_,
-                      "Where --deep makes the state anew (default: $TMPDIR or /tmp)");
+                      "Where --deep rebuilds the state (default: $TMPDIR or /tmp)");
   }
 
  private:

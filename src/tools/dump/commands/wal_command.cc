@@ -83,18 +83,17 @@ std::string UpdateText(const Json& update) {
 class WalCommand : public Command {
  public:
   explicit WalCommand(CLI::App* app)
-      : Command(app,
-                {.name = "wal",
-                 .description =
-                     "RocksDB's WAL files, record by record: offset, sequence number and what is "
-                     "changed. They hold the newest part of the Raft log and of raft_meta; the "
-                     "applied state (kv) is never in them. Works where the directory can't be "
-                     "opened as a whole, and stops at damage, saying where it is",
-                 .example = "raftkv-dump wal data/n1 --family raft_meta"}) {
+      : Command(app, {.name = "wal",
+                      .description =
+                          "Print RocksDB's write-ahead log (WAL), record by record: offset, "
+                          "sequence number and changes. It holds the newest part of the Raft log "
+                          "and of raft_meta, but never the applied state (kv). Works even if the "
+                          "database can't be opened; stops at damage, and says where it is",
+                      .example = "raftkv-dump wal data/n1 --family raft_meta"}) {
     AddDirectory(&path_);
     this->app()->add_option("--family", family_, "Only changes of this column family");
     this->app()->add_option("--index", index_, "Only records that change this index of the log");
-    this->app()->add_option("--limit", limit_, "At most so many records");
+    this->app()->add_option("--limit", limit_, "Maximum number of records");
   }
 
  private:

@@ -15,7 +15,8 @@ class EventsCommand : public JournalCommand {
   explicit EventsCommand(CLI::App* parent)
       : JournalCommand(parent,
                        {.name = "events",
-                        .description = "Starts, elections, sickness, alarms, repairs and backups",
+                        .description = "Show a timeline of starts, elections, health problems, "
+                                       "alarms, repairs and backups",
                         .example = "raftkv-dump events data/n1 --since 1h"},
                        {kEventsFile, "events", "events", "raftkv 0.4 or later"}) {
     filter().AddFlags(app());

@@ -46,7 +46,8 @@ class PlotsCommand : public JournalCommand {
       : JournalCommand(
             parent,
             {.name = "plots",
-             .description = "The web page's plots as a table: load, latency, CPU, memory and disk",
+             .description =
+                 "Print the web page's plots as a table: load, latency, CPU, memory and disk",
              .example = "raftkv-dump plots data/n1 --since 10m"},
             {kPlotsFile, "rows", "rows", "a raftkv newer than 0.4"}) {
     filter().AddTimeFlags(app());

@@ -19,7 +19,7 @@ class SlowCommand : public JournalCommand {
       : JournalCommand(
             parent,
             {.name = "slow",
-             .description = "The last slow requests: who sent them, and where the time went",
+             .description = "List the last slow requests: who sent them, and where the time went",
              .example = "raftkv-dump slow data/n1 --since 1h"},
             {kSlowFile, "slow requests", "requests", "a raftkv newer than 0.4"}) {
     filter().AddTimeFlags(app());

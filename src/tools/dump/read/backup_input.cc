@@ -32,11 +32,13 @@ void AddBackupFlags(CLI::App* app, ctl::BackupSourceFlags* flags) {
   // They would outnumber each command's own flags in its help.
   const std::vector<CLI::Option*> options = app->get_options();
   for (size_t i = own; i < options.size(); ++i) options[i]->group("");
-  app->add_option("--series", flags->series,
-                  "Of a continuous backup, the series whose name begins so. The flags for its key "
-                  "and for S3 are those of 'raftkvctl backup list'");
-  app->add_option("--backup-history", flags->history,
-                  "Of a continuous backup, the history whose id begins so");
+  app->add_option(
+      "--series", flags->series,
+      "In a continuous backup, use only the series whose name begins with this text. The flags for "
+      "the encryption key and for S3 are the same as for 'raftkvctl backup list'");
+  app->add_option(
+      "--backup-history", flags->history,
+      "In a continuous backup, use only the cluster history whose id begins with this text");
 }
 
 CLI::Option* AddPointOption(CLI::App* app, const std::string& name, backup::Target* point,

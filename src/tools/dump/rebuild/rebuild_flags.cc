@@ -11,16 +11,16 @@ namespace raftkv::tools::dump {
 CLI::Option* AddAtOption(CLI::App* app, std::optional<std::string>* at) {
   return app->add_option_function<std::string>(
       "--at", [at](const std::string& text) { *at = text; },
-      "As of this time, such as '2027-01-05 14:03', '14:03' or '1h ago'; local, unless it names a "
-      "zone");
+      "As of this time, such as '2027-01-05 14:03', '14:03' or '1h ago'; in local time, unless it "
+      "names a time zone");
 }
 
 void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
-  CLI::Option* const to = app->add_option(
-      "--to", to_,
-      "As of what: index:NUMBER (of the log), revision:NUMBER (of the store), time:TIME (as --at), "
-      "commit (the commit index on disk, which may lag what was acknowledged) or last (the end of "
-      "the log)");
+  CLI::Option* const to =
+      app->add_option("--to", to_,
+                      "Use the state as of this point: index:NUMBER (of the log), revision:NUMBER "
+                      "(of the store), time:TIME (like --at), commit (the commit index on disk, "
+                      "which may lag behind acknowledged writes) or last (the end of the log)");
   if (to_is_required) {
     to_.clear();
     to->description(to->get_description() + ". Give this or --at");
@@ -30,11 +30,11 @@ void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
   }
   AddAtOption(app, &at_)->excludes(to);
   app->add_option("--from-snapshot", options_.snapshot_file,
-                  "A backup of this cluster (raftkvctl snapshot save) to start from, where the log "
-                  "was cut");
+                  "A snapshot of this cluster (from 'raftkvctl snapshot save') to start from, if "
+                  "the log no longer reaches back far enough");
   app->add_option("--scratch-dir", scratch_dir_,
-                  "Where to work (default: $TMPDIR or /tmp; on the file system of DIR it needs "
-                  "less space)");
+                  "Directory for temporary files (default: $TMPDIR or /tmp). On the same file "
+                  "system as the data directory, they need less space");
 }
 
 Status RebuildFlags::Prepare() {

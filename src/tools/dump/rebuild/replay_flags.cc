@@ -3,13 +3,15 @@
 namespace raftkv::tools::dump {
 
 void ReplayFlags::AddTo(CLI::App* app) {
-  app->add_flag("--replay", replays_,
-                "Apply the log after the applied state, as far as it is known to be "
-                "committed: what a restarted node serves before it hears from others");
-  app->add_option("--through", through_, "Replay up to this index, or 'last'");
+  app->add_flag(
+      "--replay", replays_,
+      "First replay the log entries that are known to be committed, on a temporary copy. This "
+      "gives what the node would serve after a restart, before it hears from other members");
+  app->add_option("--through", through_,
+                  "Replay up to this log index, or to the end of the log with 'last'");
   app->add_option("--scratch-dir", scratch_parent_,
-                  "Where to make the copy for --replay (default: $TMPDIR or /tmp; on the "
-                  "file system of DIR it needs next to no space)");
+                  "Where to make the temporary copy for --replay (default: $TMPDIR or /tmp). On "
+                  "the same file system as the data directory, it needs almost no space");
 }
 
 Status ReplayFlags::Prepare(bool is_live) {
