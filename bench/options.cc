@@ -43,23 +43,28 @@ constexpr double kSecondsMin = 0.001;
 constexpr double kSecondsMax = 1e6;
 
 void AddLoop(CLI::App* app, BenchOptions* o) {
-  app->add_option("--endpoints", o->endpoints, "host:port,... ; connections take turns");
-  app->add_option("--cacert", o->ca_file, "The authorities that sign the servers' certificates");
+  app->add_option("--endpoints", o->endpoints,
+                  "host:port,...; the connections are spread evenly over these endpoints");
+  app->add_option("--cacert", o->ca_file,
+                  "CA certificates with which to verify the servers' certificates");
   app->add_option("--token", o->token, "The token of a login, if authentication is on")
       ->envname("RAFTKV_BENCH_TOKEN");
-  app->add_option("--cert", o->cert_file, "The certificate to show; with it or --cacert: TLS");
-  app->add_option("--key", o->key_file, "The key to --cert");
-  app->add_option("--connections", o->connections, "Connections, which the clients share")
+  app->add_option("--cert", o->cert_file, "Client certificate; this flag or --cacert turns TLS on");
+  app->add_option("--key", o->key_file, "Private key for --cert");
+  app->add_option("--connections", o->connections, "Number of connections, which the clients share")
       ->check(CLI::Range(1, 10'000));
   app->add_option("--clients", o->clients, "Closed loop: requests in flight")
       ->check(CLI::Range(1, 100'000));
   app->add_option("--rate", o->rate,
-                  "Open loop: requests a second over all clients, whatever the answers; 0: closed")
+                  "Open loop: requests per second in total, sent without waiting for responses; 0: "
+                  "use a closed loop")
       ->check(Number(0, 10e6));
-  app->add_option("--spacing", o->spacing, "Open loop: poisson, or fixed times between requests")
+  app->add_option("--spacing", o->spacing,
+                  "Open loop: the intervals between requests, poisson (random) or fixed")
       ->transform(OneOf<Spacing>({{"poisson", Spacing::kPoisson}, {"fixed", Spacing::kFixed}}));
   app->add_option("--clients-max", o->clients_max,
-                  "Open loop: most requests in flight; more that fall due are not sent but counted")
+                  "Open loop: maximum number of requests in flight; requests beyond that are "
+                  "counted, but not sent")
       ->check(CLI::Range(1, 100'000));
   app->add_option("--seconds", o->seconds, "Measured time, after the warm-up")
       ->transform(CLI::Validator(AsSeconds, ""))
@@ -67,51 +72,58 @@ void AddLoop(CLI::App* app, BenchOptions* o) {
   app->add_option("--warmup", o->warmup_seconds, "Seconds before measuring")
       ->transform(CLI::Validator(AsSeconds, ""))
       ->check(Number(0, kSecondsMax));
-  app->add_option("--operations", o->operations,
-                  "Requests to send, with no bound in time; 0: as many as --seconds allows");
+  app->add_option(
+      "--operations", o->operations,
+      "Number of requests to send, without a time limit; 0: as many as --seconds allows");
   app->add_option("--timeout", o->timeout_seconds, "Seconds after which a request has failed")
       ->transform(CLI::Validator(AsSeconds, ""))
       ->check(Number(kSecondsMin, kSecondsMax));
 }
 
 void AddData(CLI::App* app, BenchOptions* o) {
-  app->add_option("--keys", o->keys, "Size of the key space; what a load puts")
+  app->add_option("--keys", o->keys,
+                  "Number of different keys; the operation load puts all of them")
       ->check(CLI::Range(uint64_t{1}, uint64_t{0xffffffff}));
-  app->add_option("--distribution", o->distribution, "Of the keys: uniform, sequential, zipf")
+  app->add_option("--distribution", o->distribution,
+                  "How keys are chosen: uniform, sequential or zipf")
       ->transform(OneOf<Distribution>({{"uniform", Distribution::kUniform},
                                        {"sequential", Distribution::kSequential},
                                        {"zipf", Distribution::kZipf}}));
-  app->add_option("--theta", o->theta, "Of zipf: the larger, the more skewed")
+  app->add_option("--theta", o->theta, "Skew of the zipf distribution; larger is more skewed")
       ->check(Number(0.01, 0.999));
   app->add_option("--value-bytes", o->value_bytes, "Size of a value")
       ->transform(CLI::Validator(AsBytes, ""))
       ->check(CLI::Range(0, 1 << 20));
   app->add_flag("--random-values", o->random_values,
-                "Values that do not compress (without: one letter, repeated)");
-  app->add_option("--seed", o->seed, "Makes the random choices");
-  app->add_option("--batch", o->batch, "load: puts to a request (etcd takes 128)")
+                "Use random values, which do not compress (default: one letter, repeated)");
+  app->add_option("--seed", o->seed, "Seed for the random choices");
+  app->add_option("--batch", o->batch, "For load: puts per request (etcd allows 128 by default)")
       ->check(CLI::Range(1, 10'000));
-  app->add_option("--range-keys", o->range_keys, "range: keys next to each other to a request")
+  app->add_option("--range-keys", o->range_keys, "For range: adjacent keys per request")
       ->check(CLI::Range(1, 1'000'000));
-  app->add_option("--compare", o->compare,
-                  "txn: compares the key's mod revision (that it exists) or its value (that of "
-                  "this --value-bytes, not random), and puts, or else gets")
+  app->add_option(
+         "--compare", o->compare,
+         "For txn: 'mod' tests that the key exists, and 'value' that it has the non-random value "
+         "of --value-bytes. If so, the transaction puts the key; otherwise it gets it")
       ->transform(OneOf<Compare>({{"mod", Compare::kMod}, {"value", Compare::kValue}}));
-  app->add_option("--put-percent", o->put_percent, "mixed: share of puts; the rest gets")
+  app->add_option("--put-percent", o->put_percent,
+                  "For mixed: the percentage of puts; the other requests are gets")
       ->check(Number(0, 100));
 }
 
 void AddOutput(CLI::App* app, BenchOptions* o) {
-  app->add_option("--format", o->format, "text, csv, or json (a line each, with the histogram)")
+  app->add_option("--format", o->format,
+                  "text, csv, or json (one object per line, with the histogram)")
       ->transform(
           OneOf<Format>({{"text", Format::kText}, {"json", Format::kJson}, {"csv", Format::kCsv}}));
   app->add_option("--interval", o->interval_seconds,
-                  "Also print a line each so many seconds; 0: only at the end")
+                  "Also print results at this interval, in seconds; 0: only at the end")
       ->transform(CLI::Validator(AsSeconds, ""))
       ->check(Number(0, kSecondsMax));
-  app->add_flag("--failures-ok", o->failures_ok, "End with 0 even if requests failed");
-  app->add_option("--cpu-of", o->cpu_of,
-                  "Process ids: also print the CPU they used while it was measured")
+  app->add_flag("--failures-ok", o->failures_ok, "Exit with 0 even if requests failed");
+  app->add_option(
+         "--cpu-of", o->cpu_of,
+         "Also print how much CPU the processes with these ids used during the measurement")
       ->delimiter(',');
 }
 
@@ -139,12 +151,15 @@ void ParseEndpoints(BenchOptions* o) {
 }  // namespace
 
 bool ParseBenchOptions(int argc, char** argv, BenchOptions* options, int* exit_code) {
-  CLI::App app{"Load on an etcd v3 endpoint, in a closed or an open loop", "raftkv-bench"};
+  CLI::App app{
+      "Measure the throughput and latency of an etcd v3 endpoint, with a fixed number of requests "
+      "in flight (closed loop) or at a fixed rate (open loop)",
+      "raftkv-bench"};
   std::vector<std::string> names;
   for (const auto& [name, operation] : kOperations) names.push_back(name);
   app.add_option("operation", options->operation_name,
-                 "put, get, get-serializable, range, txn, mixed, delete; or load: every key once, "
-                 "many to a transaction")
+                 "put, get, get-serializable, range, txn, mixed, delete; or load, which puts every "
+                 "key once, in batches")
       ->check(CLI::IsMember(names))
       ->required();
   AddLoop(&app, options);

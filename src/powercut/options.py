@@ -16,9 +16,10 @@ from .rig import FILE_SYSTEMS
 from .scenarios import FOR_ETCD, SCENARIOS
 
 PROGRAM = "raftkv-powercut"
-_SUMMARY = ("cuts the power under a real kernel in a virtual machine, and checks that the nodes come back with every "
-            "acknowledged write. It needs QEMU, and no root. See docs/reference/raftkv-powercut.md")
-_EXIT_CODES = "Exit codes: 0 PASS; 1 FAIL; 2 could not run, or a scenario did not meet its subject."
+_SUMMARY = ("cuts the power of a virtual machine with a real kernel, and checks that the nodes come back with every "
+            "acknowledged write. It needs QEMU, but not root. See docs/reference/raftkv-powercut.md")
+_EXIT_CODES = ("Exit codes: 0 PASS; 1 FAIL; 2 could not run, or a scenario never reached the situation that it is "
+               "meant to test.")
 
 
 class _Parser(argparse.ArgumentParser):
@@ -87,32 +88,34 @@ def _make_parser(version: str) -> _Parser:
     add("--mount-options", metavar="TEXT", default="defaults", help="As for mount -o, such as data=writeback")
     add("--scenarios", metavar="TEXT", default="all", help=f"Some of {', '.join(SCENARIOS)}, separated by commas")
     add("--cuts", metavar="NUMBER", type=_positive,
-        help="Check so many different disk images in all (default: one at every flush around a rename or a change of "
-             "the MANIFEST, and at a quarter of the other flushes)")
-    add("--seed", metavar="NUMBER", type=_positive, help="Decides the writes and the cuts (default: random)")
+        help="Total number of power cuts to check, each with a different disk image (default: one at every flush "
+             "around a rename or a change of RocksDB's MANIFEST, and at a quarter of the other flushes)")
+    add("--seed", metavar="NUMBER", type=_positive, help="Seed for the writes and the cuts (default: random)")
     add("--jobs", metavar="NUMBER", type=_positive, default=1,
-        help="Work on so many scenarios at once; each takes up to 2 GiB of memory")
+        help="Number of scenarios to run at once; each takes up to 2 GiB of memory")
     add("--keep-going", action="store_true", help="Go on with a scenario after a cut has failed")
     add("--dir", metavar="TEXT", type=_path,
-        help="Keep recordings and failures here, and use those recordings again that fit (default: a temporary "
-             "folder, which stays only after a failure)")
+        help="Keep recordings of disk writes, and failures, in this folder; a later run with the same seed and "
+             "settings reuses the recordings (default: a temporary folder, which is kept only after a failure)")
     add("--system", metavar="TEXT", choices=("raftkv", "etcd"), default="raftkv",
         help=f"What to test: raftkv, or etcd, which has the scenarios {', '.join(FOR_ETCD)}")
     add("--node-flag", metavar="TEXT", type=_node_flag, action="append", default=[],
         help="A flag for every node, as --name=value; --config-file=FILE tests that file's settings. May be repeated")
     add("--node-env", metavar="TEXT", type=_node_variable, action="append", default=[],
-        help="A variable for every node, as NAME=value. May be repeated. The nodes also inherit ETCD_* and RAFTKV_*")
+        help="An environment variable for every node, as NAME=value. May be repeated. The nodes also inherit ETCD_* "
+             "and RAFTKV_*")
     add("--bin", metavar="TEXT", type=_path,
         help="The folder with raftkvd, raftkvctl and raftkv-dump (default: that of this program)")
     add("--etcd", metavar="TEXT", default="etcd", help="The program for --system etcd and for the scenario swap")
     add("--kernel", metavar="TEXT", type=_path, default="/",
-        help="A folder with lib/modules/VERSION, and with vmlinuz in that or boot/vmlinuz-VERSION, such as an unpacked "
-             "package")
-    add("--lying-disk", action="store_true", help="The disk ignores flushes. The run must then fail")
+        help="Where to find the kernel to boot, such as an unpacked kernel package: a folder with lib/modules/VERSION, "
+             "and with either lib/modules/VERSION/vmlinuz or boot/vmlinuz-VERSION")
+    add("--lying-disk", action="store_true", help="Make the disk ignore flushes, to show that the run then fails")
     add("--drop-sync", metavar="TEXT", default="",
-        help="Take out raftkv's syncs of the files with such a name, as in '*.log', to see the run fail")
+        help="Skip raftkv's syncs of the files that match this pattern, such as '*.log', to show that the run then "
+             "fails")
     add("--replay", metavar="TEXT", type=_path, help="Check one cut of the recording in this folder. Needs --cut")
-    add("--cut", metavar="TEXT", type=_cut, help="The name of that cut, as a failure has printed it")
+    add("--cut", metavar="TEXT", type=_cut, help="The name of the cut to replay, as printed by the failed run")
     return parser
 
 

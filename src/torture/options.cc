@@ -90,8 +90,8 @@ std::string ReadValueSizes(const std::string& text, ValueSizes* sizes) {
 
 void AddProgramFlags(CLI::App* app, Options* options) {
   app->add_option("--check", options->check,
-                  "A shell command that judges the result after COMMAND has ended. Exit code 0 "
-                  "means that it is right");
+                  "A shell command that checks the result after COMMAND has ended; it must exit "
+                  "with 0 if the result is correct");
   app->add_option("--copies", options->copies, "How many copies of COMMAND run at once")
       ->capture_default_str();
   app->add_flag("--repeat", options->repeat,
@@ -230,67 +230,73 @@ ParsedOptions ParseOptions(int argc, char** argv) {
   ParsedOptions parsed;
   Options& o = parsed.options;
   CLI::App app(
-      "raftkv-torture: runs a cluster of this machine under a random load, breaks it in every way "
-      "it can, and has the checker say whether what the clients saw is linearizable. See "
-      "docs/reference/raftkv-torture.md. With '-- COMMAND' after the flags, it also runs your "
-      "program or test suite against that cluster, with RAFTKV_ENDPOINTS in its environment and a "
-      "lighter load beside it. See docs/use/crash-testing.md",
+      "raftkv-torture: runs a cluster on this machine under a random load, injects faults, and "
+      "checks whether what the clients saw is linearizable. See docs/reference/raftkv-torture.md. "
+      "With '-- COMMAND' after the flags, it also runs your program or test suite against that "
+      "cluster, with RAFTKV_ENDPOINTS in its environment, and lightens its own load. See "
+      "docs/use/crash-testing.md",
       "raftkv-torture");
   app.footer(
-      "Exit codes: 0 proven; 1 something is wrong; 2 could not run; 3 not proven, and the report "
-      "says why: the machine is too slow for the run, say, or the checker could not decide.");
+      "Exit codes: 0 all checks passed; 1 a check failed; 2 could not run; 3 inconclusive ('not "
+      "proven'), for example because the machine was too slow or the checker could not decide; the "
+      "report says why.");
   app.set_version_flag("--version", "raftkv-torture " RAFTKV_VERSION);
   std::string faults = "all";
   std::string endpoints;
   std::string value_bytes = "16B-32KiB";
   std::string preload_bytes;
-  app.add_option("--seed", o.seed, "Chooses load and faults; default: a random one");
-  app.add_option("--seconds", o.seconds, "How long to break things")
+  app.add_option("--seed", o.seed,
+                 "Seed that determines the load and the faults; default: a random one");
+  app.add_option("--seconds", o.seconds, "How long to inject faults")
       ->transform(CLI::Validator(AsSeconds, ""))
       ->capture_default_str();
   app.add_option("--nodes", o.nodes, "Nodes to start")->capture_default_str();
-  app.add_option("--clients", o.clients, "Clients, at most ten of which share keys")
+  app.add_option("--clients", o.clients, "Number of clients; at most ten of them use the same keys")
       ->capture_default_str();
-  app.add_option("--keys", o.keys, "Keys at a time, shared out among groups of ten clients")
+  app.add_option("--keys", o.keys,
+                 "Number of keys in use at a time, divided among the groups of ten clients")
       ->capture_default_str();
-  app.add_option("--rate", o.rate, "Operations a second, of all clients together")
+  app.add_option("--rate", o.rate, "Operations per second, of all clients together")
       ->capture_default_str();
-  app.add_option("--watchers", o.watchers, "More clients, which watch the keys")
+  app.add_option("--watchers", o.watchers, "Additional clients that watch the keys")
       ->capture_default_str();
-  app.add_option("--lease-holders", o.lease_holders, "More clients, which hold leases")
+  app.add_option("--lease-holders", o.lease_holders, "Additional clients that hold leases")
       ->capture_default_str();
-  app.add_option("--lockers", o.lockers, "More clients, which contend for a lock")
+  app.add_option("--lockers", o.lockers, "Additional clients that contend for a lock")
       ->capture_default_str();
   app.add_option("--preload-bytes", preload_bytes,
-                 "Data to put before the faults, rewrite during them, and check on every member "
-                 "afterwards; default: 8MiB, less below 60 seconds or on a nearly full disk, and 0 "
-                 "with --endpoints")
+                 "How much data to put before the faults, rewrite during them, and check on every "
+                 "member afterwards; default: 8MiB, less in a run below 60 seconds or on a nearly "
+                 "full disk, and 0 with --endpoints or COMMAND")
       ->type_name("BYTES");
   app.add_option("--value-bytes", value_bytes,
-                 "The size of that data's values, from 16 to 1MiB, or a range, in which most are "
-                 "small")
+                 "Size of the preloaded values, from 16 bytes to 1MiB; or a range of sizes, in "
+                 "which most values are small")
       ->capture_default_str();
   app.add_flag("--ignore-progress", o.ignore_progress,
-               "Don't judge the progress notifications of watches, which etcd 3.4.23 gets wrong");
+               "Don't check the progress notifications of watches, which etcd 3.4.23 gets wrong");
   app.add_option(
          "--faults", faults,
-         "all that this machine can do, none, or a list of kill, pause, cut, delay, power, "
-         "clock, disk, wipe, slow, hang, thin. Below 120 seconds, all lacks the last three. "
-         "With COMMAND also lost-response, pause-program, stale-watch, kill-program, or program "
-         "for these four")
+         "Faults to inject: 'all' that this machine allows, 'none', or a list of kill, pause, cut "
+         "(network partition), delay, power, clock, disk (full disk), wipe, slow (slow disk), hang "
+         "(hanging disk), thin (low bandwidth). In a run below 120 seconds, 'all' leaves out the "
+         "last three. With COMMAND, there are also lost-response, pause-program, stale-watch and "
+         "kill-program; 'program' means these four")
       ->capture_default_str();
   app.add_option("--dir", o.directory,
-                 "Where to keep data and logs; default: a temporary directory, which a pass leaves "
-                 "without data");
+                 "Where to keep data and logs; default: a temporary directory, from which the "
+                 "nodes' data is deleted if the run passes");
   app.add_option("--history", o.history,
-                 "Where to write the history (docs/reference/raftkv-torture.md)");
+                 "Where to write the operation history (docs/reference/raftkv-torture.md)");
   app.add_option("--report", o.report,
                  "Where to write the report; .txt, .json and .html are added");
-  app.add_option("--raftkvd", o.raftkvd, "The server; default: beside this program");
+  app.add_option("--raftkvd", o.raftkvd,
+                 "Path of the raftkvd to test; default: the one in this program's directory");
   app.add_option("--node-flag,--raftkvd-flag", o.node_flags,
                  "A flag for every node, as --name=value");
   app.add_option("--endpoints", endpoints,
-                 "A cluster that runs already, host:port,...: only the load, no faults");
+                 "Test a cluster that is already running at host:port,...; this runs only the "
+                 "load, without faults");
   app.add_option("--check-time-s", o.check_seconds, "The time limit of the checker, and of --check")
       ->transform(CLI::Validator(AsSeconds, ""))
       ->capture_default_str();
@@ -300,12 +306,12 @@ ParsedOptions ParseOptions(int argc, char** argv) {
                "Use TLS and authentication: the load runs as an ordinary user, while users, roles "
                "and passwords change");
   app.add_flag("--lying-disk", o.lying_disk,
-               "Syncs do nothing: to see the run fail when the power does");
+               "Make syncs do nothing, to show that the fault 'power' then fails the run");
   app.add_flag("--no-backup", o.no_backup,
-               "Don't have raftkv's nodes keep a continuous backup, and restore nothing");
+               "Run raftkv's nodes without a continuous backup, and test no restores");
   app.add_option("--restores", o.restores,
-                 "Random moments to which the backup is restored after the run; default: one for "
-                 "every 10 of --seconds, and at least 2");
+                 "Number of random points to which the backup is restored after the run; default: "
+                 "one for every 10 seconds of --seconds, and at least 2");
   app.add_option("--system", o.system, "The system to test; etcd is looked for in PATH")
       ->check(CLI::IsMember({"raftkv", "etcd"}))
       ->capture_default_str();

@@ -57,8 +57,8 @@ bool WriteFile(const std::string& path, const std::string& bytes) {
 
 int Main(int argc, char** argv) {
   CLI::App app(
-      "raftkv-check: is a history of a key-value store linearizable? The format of the file is in "
-      "docs/reference/raftkv-torture.md",
+      "raftkv-check: checks whether the operation history of a key-value store is linearizable. "
+      "The file format is described in docs/reference/raftkv-torture.md",
       "raftkv-check");
   app.footer(
       "Exit codes: 0 OK; 1 ILLEGAL; 2 could not run; 3 UNKNOWN (a limit was reached first).");
@@ -68,15 +68,20 @@ int Main(int argc, char** argv) {
   uint64_t memory_mb = 1024;
   check::CheckOptions options;
   bool no_revisions = false;
-  app.add_option("history", path, "JSON lines, one operation a line; - for standard input")
+  app.add_option(
+         "history", path,
+         "The operation history, as JSON lines with one operation per line; - for standard input")
       ->required();
-  app.add_option("--html", html, "Where to draw what is illegal, as one HTML page");
+  app.add_option("--html", html,
+                 "Draw the operations that violate linearizability in this HTML file");
   app.add_option("--time-s", time_s,
-                 "Give up after so long; finding a small window may take 10 s more")
+                 "Give up after this many seconds; reducing a violation to its smallest part may "
+                 "take 10 s more")
       ->transform(CLI::Validator(AsSeconds, ""))
       ->check(CLI::Range(0.001, 1e6))
       ->capture_default_str();
-  app.add_option("--memory-mb", memory_mb, "Give up at about so much memory")
+  app.add_option("--memory-mb", memory_mb,
+                 "Give up when the search uses about this many MiB of memory")
       ->check(CLI::Range(1, 1'000'000))
       ->capture_default_str();
   app.add_flag("--no-revisions", no_revisions, "Don't check revisions, only values");
