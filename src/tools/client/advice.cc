@@ -9,7 +9,8 @@ namespace raftkv::tools::ctl {
 std::string_view AdviceFor(std::string_view error) {
   static constexpr std::pair<Reason, std::string_view> kAdvice[] = {
       {Reason::kUserEmpty, "authentication is on; log in with --user NAME"},
-      {Reason::kPermissionDenied, "'raftkvctl user get NAME --detail' shows the rights of a user"},
+      {Reason::kPermissionDenied,
+       "'raftkvctl user get NAME --detail' shows the permissions of a user"},
       {Reason::kRootUserNotExist, "make it with 'raftkvctl user add root'"},
       {Reason::kUserExists, "'raftkvctl user passwd' changes its password"},
       {Reason::kUserNotFound, "'raftkvctl user list' shows the users"},

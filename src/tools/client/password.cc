@@ -98,7 +98,7 @@ void AddLoginOptions(CLI::App* app, LoginFlags* flags) {
                   "Log in as this user, NAME or NAME:PASSWORD; without a password, asks for it")
       ->envname("RAFTKVCTL_USER");
   app->add_option("--password", flags->password,
-                  "Password for --user, which then has only the name")
+                  "Password for --user, which must then be just the name")
       ->envname("RAFTKVCTL_PASSWORD");
 }
 

@@ -11,18 +11,18 @@ namespace raftkv::tools::ctl {
 
 void AddTlsOptions(CLI::App* app, TlsFlags* flags) {
   app->add_option("--cacert", flags->cacert,
-                  "The authorities, in PEM, that sign the servers' certificates (default: the "
-                  "system's)")
+                  "CA certificates, in PEM, with which to verify the servers' certificates "
+                  "(default: the system's)")
       ->envname("RAFTKVCTL_CACERT");
-  app->add_option("--cert", flags->cert, "The certificate that this client shows, in PEM")
-      ->envname("RAFTKVCTL_CERT");
-  app->add_option("--key", flags->key, "The key to --cert, in PEM")->envname("RAFTKVCTL_KEY");
+  app->add_option("--cert", flags->cert, "Client certificate, in PEM")->envname("RAFTKVCTL_CERT");
+  app->add_option("--key", flags->key, "Private key for --cert, in PEM")->envname("RAFTKVCTL_KEY");
   app->add_flag("--insecure-skip-tls-verify", flags->skip_verify,
-                "Accept any server: whoever is in between can read and change everything")
+                "Don't verify the server's certificate; a man in the middle can then read and "
+                "change everything")
       ->envname("RAFTKVCTL_INSECURE_SKIP_TLS_VERIFY");
   app->add_flag("--insecure-transport", flags->insecure_transport,
-                "Without certificates, an endpoint that does not begin with https:// is plain; "
-                "--insecure-transport=false uses TLS there too")
+                "If no certificates are given, connect without TLS to endpoints that don't begin "
+                "with https://; --insecure-transport=false uses TLS for those too")
       ->envname("RAFTKVCTL_INSECURE_TRANSPORT");
 }
 

@@ -73,9 +73,9 @@ StatusOr<std::chrono::milliseconds> ParseTimeout(const std::string& text) {
 }
 
 void AdminCli::AddMembers(CLI::App* app) {
-  CLI::App* group =
-      AddCommand(app, "member", {.topic = HelpTopic::kMembers, .order = -1},
-                 "The members of the cluster and changes of them", "raftkvctl member list");
+  CLI::App* group = AddCommand(app, "member", {.topic = HelpTopic::kMembers, .order = -1},
+                               "List, add, remove and repair the members of the cluster",
+                               "raftkvctl member list");
   group->require_subcommand(1);
   Add(group, "list", {.only_reads = true}, "List the members", "raftkvctl member list -w table",
       [](const Context& c) { return RunMemberList(c.client, c.output); });
@@ -85,24 +85,25 @@ void AdminCli::AddMembers(CLI::App* app) {
       "and caught up",
       "raftkvctl member add n4 --peer-urls http://10.0.0.4:2380",
       [this](const Context& c) { return RunMemberAdd(c.client, c.output, added); });
-  CLI::App* remove = Add(group, "remove", "Remove a member, for good", "raftkvctl member remove n2",
-                         OnMember("member remove", [](const Context& c, uint64_t id) {
-                           return RunMemberRemove(c.client, c.output, id);
-                         }));
-  CLI::App* promote =
-      Add(group, "promote", "Make a learner that is in sync a voter", "raftkvctl member promote n2",
-          OnMember("member promote", [](const Context& c, uint64_t id) {
-            return RunMemberPromote(c.client, c.output, id);
+  CLI::App* remove =
+      Add(group, "remove", "Remove a member permanently", "raftkvctl member remove n2",
+          OnMember("member remove", [](const Context& c, uint64_t id) {
+            return RunMemberRemove(c.client, c.output, id);
           }));
-  CLI::App* update = Add(group, "update", "Change where a member is reached",
+  CLI::App* promote = Add(group, "promote", "Promote a learner to a voter; it must have caught up",
+                          "raftkvctl member promote n2",
+                          OnMember("member promote", [](const Context& c, uint64_t id) {
+                            return RunMemberPromote(c.client, c.output, id);
+                          }));
+  CLI::App* update = Add(group, "update", "Change a member's peer URLs",
                          "raftkvctl member update n2 --peer-urls http://10.0.0.7:2380",
                          OnMember("member update", [this](const Context& c, uint64_t id) {
                            return RunMemberUpdate(c.client, c.output, id, added.peer_urls);
                          }));
   CLI::App* replace = Add(
       group, "replace",
-      "Put a new member in the place of an old one: add it, say how to start it, wait until it "
-      "has caught up, promote it, remove the old one. May be run again wherever it was cut off",
+      "Replace a member: add the new one, say how to start it, wait until it has caught up, "
+      "promote it, and remove the old one. If interrupted, run it again",
       "raftkvctl member replace n2 n4 --peer-urls http://10.0.0.4:2380", [this](const Context& c) {
         const auto replace_id = [&](uint64_t id) {
           return RunMemberReplace(c.client, c.output, id, added, timeout);
@@ -121,9 +122,10 @@ void AdminCli::AddMembers(CLI::App* app) {
               "Where the other members reach it, http://host:port, separated by commas")
         ->required();
   }
-  add->add_flag("--learner", added.learner, "It stays a learner until it is promoted by hand");
+  add->add_flag("--learner", added.learner,
+                "Keep the member a learner, which does not vote, until you run 'member promote'");
   add->add_option("--site", added.site,
-                  "The site that it runs at. Unless that is active, it becomes a standby")
+                  "The member's site. Unless that is an active site, the member becomes a standby")
       ->check(CLI::Validator(CheckSiteArgument, ""));
   AddParsed(replace, "--timeout", &timeout, ParseTimeout, "How long to wait for the new member")
       ->default_str("10m");
@@ -132,18 +134,18 @@ void AdminCli::AddMembers(CLI::App* app) {
 
 void AdminCli::AddMaintenance(CLI::App* app) {
   CLI::App* alarm = AddCommand(app, "alarm", {.topic = HelpTopic::kHealth, .order = 1},
-                               "Alarms that are raised", "raftkvctl alarm list");
+                               "List or clear the cluster's alarms", "raftkvctl alarm list");
   alarm->require_subcommand(1);
   Add(alarm, "list", {.only_reads = true}, "List the alarms", "raftkvctl alarm list",
       [](const Context& c) { return RunAlarmList(c.client, c.output); });
-  Add(alarm, "disarm", "Take all alarms back", "raftkvctl alarm disarm",
+  Add(alarm, "disarm", "Clear all alarms", "raftkvctl alarm disarm",
       [](const Context& c) { return RunAlarmDisarm(c.client, c.output); });
-  CLI::App* defrag = Add(
-      app, "defrag", {.topic = HelpTopic::kMembers},
-      "Rewrite the store of each endpoint without what was deleted, and wait until that is done; "
-      "reads and writes go on",
-      "raftkvctl defrag --cluster",
-      [this](const Context& c) { return RunDefrag(c.client, c.output, cluster); });
+  CLI::App* defrag = Add(app, "defrag", {.topic = HelpTopic::kMembers},
+                         "Defragment each endpoint's database to free disk space, and wait until "
+                         "that is done; reads and writes continue meanwhile",
+                         "raftkvctl defrag --cluster", [this](const Context& c) {
+                           return RunDefrag(c.client, c.output, cluster);
+                         });
   CLI::App* hashkv = Add(
       app, "hashkv", {.topic = HelpTopic::kHealth, .order = 1, .only_reads = true},
       "Compare a hash of the data at one revision between endpoints", "raftkvctl hashkv --cluster",
@@ -155,8 +157,10 @@ void AdminCli::AddMaintenance(CLI::App* app) {
 }
 
 void AdminCli::AddSnapshot(CLI::App* app) {
-  CLI::App* group = AddCommand(app, "snapshot", {.topic = HelpTopic::kBackups}, "Backups",
-                               "raftkvctl snapshot save backup.db");
+  CLI::App* group =
+      AddCommand(app, "snapshot", {.topic = HelpTopic::kBackups},
+                 "Save, check and restore snapshots, which are full backups in one file",
+                 "raftkvctl snapshot save backup.db");
   group->require_subcommand(1);
   CLI::App* save = Add(group, "save", "Save a snapshot of a running node in a file",
                        "raftkvctl snapshot save backup.db", [this](const Context& c) {
@@ -168,7 +172,8 @@ void AdminCli::AddSnapshot(CLI::App* app) {
                          [this](const Context& c) { return RunSnapshotStatus(c.output, path); });
   CLI::App* const r =
       Add(group, "restore",
-          "Make the data directory of one node of a new cluster; no node needs to run",
+          "Restore a snapshot into the data directory of one node of a new cluster; no node needs "
+          "to run",
           "raftkvctl snapshot restore backup.db --name n1 --initial-cluster "
           "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380 --initial-cluster-token restored "
           "--initial-advertise-peer-urls http://10.0.0.1:2380 --data-dir n1.raftkv",
@@ -176,7 +181,8 @@ void AdminCli::AddSnapshot(CLI::App* app) {
   save->add_option("file", path, "The snapshot file; - for standard output")->required();
   status->add_option("file", path, "The snapshot file")->required();
   r->add_option("file", restore.path, "The snapshot file")->required();
-  r->add_option("--data-dir", restore.data_dir, "What to make (default: <name>.raftkv)");
+  r->add_option("--data-dir", restore.data_dir,
+                "The data directory to create (default: <name>.raftkv)");
   r->add_flag("--keep-existing", restore.keeps_existing,
               "Do nothing, and succeed, if --data-dir has a node's data already");
   AddNewClusterOptions(r, &restore);
@@ -184,11 +190,12 @@ void AdminCli::AddSnapshot(CLI::App* app) {
       ->check(CLI::IsMember({"raftkv", "etcd"}))
       ->capture_default_str();
   r->add_flag("--mark-compacted", restore.asks_to_mark_compacted,
-              "Compact all history; that is the default whenever the revision is raised");
-  r->add_flag("--skip-hash-check", restore.skip_hash_check,
-              "Accept a file of etcd without a right SHA-256, such as a copy of member/snap/db");
+              "Compact all key history; that is the default whenever the revision is raised");
+  r->add_flag(
+      "--skip-hash-check", restore.skip_hash_check,
+      "Accept an etcd file whose SHA-256 is missing or wrong, such as a copy of member/snap/db");
   r->add_option("--wal-dir,--initial-memory-map-size", unused,
-                "Flags of etcdutl without an effect");
+                "Ignored; accepted for compatibility with etcdutl");
 }
 
 }  // namespace

@@ -172,7 +172,7 @@ CLI::App* CertsCli::AddWithDirectory(CLI::App* group, const std::string& name,
     return Fail(c.output, "certs", status.message(),
                 status.code() == Code::kInvalidArgument ? kExitUsage : kExitFailed);
   });
-  command->add_option("--dir,--out", directory, "Where the certificates are")
+  command->add_option("--dir,--out", directory, "The directory of the certificates")
       ->capture_default_str();
   return command;
 }
@@ -299,12 +299,13 @@ Status CertsCli::Show(const Output& output) const {
 CertsCli::CertsCli(CLI::App* app) {
   CLI::App* const group =
       AddCommand(app, "certs", {.topic = HelpTopic::kSecurity},
-                 "Make and keep the certificates of a cluster; no node needs to run",
+                 "Create, renew and revoke a cluster's TLS certificates; no node needs to run",
                  "raftkvctl certs create --member n1=n1.example.com,10.0.0.1 --client root");
   group->require_subcommand(1);
   CLI::App* const create = AddWithDirectory(
       group, "create",
-      "Make an authority and the certificates that it signs. Run again, it adds what is missing",
+      "Create a certificate authority (CA), and certificates for members and clients. If you run "
+      "it again, it adds what is missing",
       "raftkvctl certs create --member n1=10.0.0.1 --member n2=10.0.0.2 --member n3=10.0.0.3 "
       "--client root",
       &CertsCli::Create);
@@ -312,21 +313,23 @@ CertsCli::CertsCli(CLI::App* app) {
       ->add_option("--member", members,
                    "NAME=HOST,...: a member, and the names and addresses at which it is reached")
       ->allow_extra_args(false);
-  create->add_option("--client", clients, "A client: the user for whom the certificate stands")
+  create->add_option("--client", clients, "A user for whom to create a client certificate")
       ->allow_extra_args(false);
   CLI::App* const renew = AddWithDirectory(
       group, "renew",
-      "Make new certificates for the same keys in place of those named, or of all that "
-      "expire soon",
+      "Renew the named certificates, or all that expire soon; their private keys stay the same",
       "raftkvctl certs renew", &CertsCli::Renew);
-  renew->add_option("name", names, "Whose certificates");
-  renew->add_option("--within", within_days, "Without names: those that expire in so many days")
+  renew->add_option("name", names, "The name of a member or client");
+  renew
+      ->add_option("--within", within_days,
+                   "If no name is given, renew the certificates that expire within this many days")
       ->capture_default_str();
   CLI::App* const revoke = AddWithDirectory(
-      group, "revoke", "Put all certificates of a member or client on the list of revoked ones",
+      group, "revoke",
+      "Add all certificates of a member or client to the certificate revocation list",
       "raftkvctl certs revoke n2", &CertsCli::Revoke);
-  revoke->add_option("name", names, "Whose certificates")->required();
-  AddWithDirectory(group, "show", "List the certificates: for which hosts, and until when",
+  revoke->add_option("name", names, "The name of a member or client")->required();
+  AddWithDirectory(group, "show", "List the certificates, with their hosts and expiry dates",
                    "raftkvctl certs show", &CertsCli::Show);
   for (CLI::App* command : {create, renew}) {
     command->add_option("--days", valid_days, "How long the certificates are valid")

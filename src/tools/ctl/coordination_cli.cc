@@ -62,7 +62,8 @@ void CoordinationCli::AddWatch(CLI::App* app) {
           [this](const Context& context) { return RunWatchWords(context); });
   command->add_option("key", watch_first, "The key, or where the range starts")->required();
   command->add_option("range_end", watch_second, "Where the range ends (not included)");
-  command->add_option("command", watch_others, "Behind --: what to run for each change");
+  command->add_option("command", watch_others,
+                      "The command to run for each change; put it after --");
   AddWatchOptions(command, &watch);
 }
 
@@ -107,7 +108,8 @@ int CoordinationCli::WithLease(const Context& context,
 void CoordinationCli::AddLease(CLI::App* app) {
   CLI::App* group =
       AddCommand(app, "lease", {.topic = HelpTopic::kLeases},
-                 "Leases: keys that go when nobody renews them", "raftkvctl lease grant 60");
+                 "Manage leases, whose keys are deleted when nobody renews the lease in time",
+                 "raftkvctl lease grant 60");
   group->require_subcommand(1);
   Add(group, "grant", "Make a lease; 'put --lease ID' attaches keys to it",
       "raftkvctl lease grant 60",
@@ -123,7 +125,7 @@ void CoordinationCli::AddLease(CLI::App* app) {
             return WithLease(c, [&](int64_t id) { return RunLeaseRevoke(c.client, c.output, id); });
           });
   CLI::App* timetolive =
-      Add(group, "timetolive", {.only_reads = true}, "How long a lease still lasts",
+      Add(group, "timetolive", {.only_reads = true}, "Show how much time a lease has left",
           "raftkvctl lease timetolive 694d81417acd4b07 --keys", [this](const Context& c) {
             return WithLease(
                 c, [&](int64_t id) { return RunLeaseTimeToLive(c.client, c.output, id, keys); });
@@ -144,16 +146,16 @@ void CoordinationCli::AddLease(CLI::App* app) {
 void CoordinationCli::AddLocks(CLI::App* app) {
   CLI::App* lock = Add(
       app, "lock", {.topic = HelpTopic::kLeases},
-      "Wait for a lock, and hold it until Ctrl-C or while a command runs, whose exit code is then "
-      "returned. If the lock is lost, because no node was reached for the TTL, the command is "
-      "ended",
+      "Acquire a lock, and hold it until Ctrl-C or while a command runs. Returns that command's "
+      "exit code. If the lock is lost because no node could be reached for the TTL, the command is "
+      "terminated",
       "raftkvctl lock nightly-backup -- /usr/local/bin/backup --all", [this](const Context& c) {
         const StopOnSignal signals;
         return RunLock(c.client, c.output, contended, locked_command, lock_ttl, signals.token());
       });
   lock->add_option("name", contended, "The lock's name")->required();
   lock->add_option("command", locked_command,
-                   "What to run under the lock, behind -- if it has options");
+                   "The command to run while holding the lock; put it after -- if it has options");
   lock->add_option("--ttl", lock_ttl, "Seconds until the lock is free again if this machine fails")
       ->transform(CLI::Validator(AsSeconds, ""))
       ->capture_default_str();
@@ -170,7 +172,8 @@ void CoordinationCli::AddLocks(CLI::App* app) {
             return RunElect(c.client, c.output, contended, proposal, elect_ttl, signals.token());
           });
   elect->add_option("name", contended, "The election's name")->required();
-  elect->add_option("proposal", proposal, "What others see as the leader's value");
+  elect->add_option("proposal", proposal,
+                    "The value that others see while this candidate is the leader");
   elect->add_flag("-l,--listen", listen, "Print who leads, each time it changes");
   elect->add_option("--ttl", elect_ttl, "Seconds until another may lead if this machine fails")
       ->transform(CLI::Validator(AsSeconds, ""))

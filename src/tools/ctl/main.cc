@@ -67,9 +67,10 @@ void AddGlobalOptions(CLI::App* app, Flags* flags) {
   app->add_option("-w,--write-out", flags->write_out, "simple, json or table")
       ->capture_default_str();
   app->add_option("--command-timeout", flags->command_timeout,
-                  "Time for the whole command, with its retries; for get, for each part of a range")
+                  "Timeout for the whole command, including retries; for get, the timeout for each "
+                  "page of a range")
       ->capture_default_str();
-  app->add_option("--dial-timeout", flags->dial_timeout, "Time for one connection")
+  app->add_option("--dial-timeout", flags->dial_timeout, "Timeout for connecting to one endpoint")
       ->capture_default_str();
   app->add_flag("--hex", flags->hex, "Print keys and values as \\xNN (simple output)");
   app->add_flag("--hex-input", flags->hex_input,
@@ -78,10 +79,9 @@ void AddGlobalOptions(CLI::App* app, Flags* flags) {
   app->set_version_flag("--version", "raftkvctl " RAFTKV_VERSION);
   app->footer(
       "Exit codes: 0 done; 1 failed, nothing was changed; 2 wrong usage, nothing was sent;\n"
-      "3 the outcome of a write is unknown: it may still be applied, or was and its answer is "
-      "lost.\n\n"
-      "A write is sent again, under a session that has it applied once, until an answer comes or\n"
-      "the time is up. An argument that starts with a dash goes behind --.");
+      "3 the outcome of a write is unknown: it may have been applied, or may still be.\n\n"
+      "A write is retried until a response arrives or the timeout expires. A session ensures that\n"
+      "it is applied only once. Put -- before an argument that starts with a dash.");
 }
 
 using Context = Subcommands::Context;
@@ -159,8 +159,8 @@ void AddKeyCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
   AddDelArguments(del, &flags->del);
   commands->Add(
       app, "txn", {.topic = HelpTopic::kKeys},
-      "Compare and change in one step; reads compares, a blank line, what to do if "
-      "they hold, a blank line, what to do otherwise",
+      "Run a transaction. Reads from standard input the comparisons, a blank line, the operations "
+      "to run if all comparisons hold, a blank line, and the operations to run otherwise",
       "printf 'value(\"k\") = \"old\"\\n\\nput k new\\n\\nget k\\n' | raftkvctl txn",
       [](const Context& c) { return WithRequest(c, ParseTxn(std::cin, c.words), RunTxn); });
 }
@@ -173,20 +173,22 @@ void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
     return RunHealth(c.client, c.output, flags->cluster);
   };
   CLI::App* status = commands->Add(app, "status", {.topic = HelpTopic::kHealth, .only_reads = true},
-                                   "What each endpoint says about itself",
+                                   "Show the status of each endpoint",
                                    "raftkvctl status --cluster -w table", run_status);
   CLI::App* health =
       commands->Add(app, "health", {.topic = HelpTopic::kHealth, .only_reads = true},
-                    "Whether each endpoint serves linearizable reads",
+                    "Check whether each endpoint serves linearizable reads",
                     "raftkvctl health --endpoints 127.0.0.1:2379,127.0.0.1:22379", run_health);
-  CLI::App* endpoint =
-      AddCommand(app, "endpoint", {.topic = HelpTopic::kHealth},
-                 "status and health under etcdctl's names", "raftkvctl endpoint status -w json");
+  CLI::App* endpoint = AddCommand(app, "endpoint", {.topic = HelpTopic::kHealth},
+                                  "Run 'status' or 'health' under the names that etcdctl uses",
+                                  "raftkvctl endpoint status -w json");
   CLI::App* endpoint_status =
-      commands->Add(endpoint, "status", {.only_reads = true}, "As 'raftkvctl status'",
+      commands->Add(endpoint, "status", {.only_reads = true},
+                    "Show the status of each endpoint, like 'raftkvctl status'",
                     "raftkvctl endpoint status --cluster", run_status);
   CLI::App* endpoint_health =
-      commands->Add(endpoint, "health", {.only_reads = true}, "As 'raftkvctl health'",
+      commands->Add(endpoint, "health", {.only_reads = true},
+                    "Check the health of each endpoint, like 'raftkvctl health'",
                     "raftkvctl endpoint health --cluster", run_health);
   endpoint->require_subcommand(1);
   for (CLI::App* command : {status, health, endpoint_status, endpoint_health}) {
@@ -200,16 +202,17 @@ void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
       });
   move_leader->add_option("member", flags->move_leader_to, kMemberArgumentHelp)->required();
   CLI::App* compact = commands->Add(app, "compact", {.topic = HelpTopic::kHistory, .order = 1},
-                                    "Give up the history before a revision or a time",
+                                    "Discard the key history before a revision or a time",
                                     "raftkvctl compact 1000\n  raftkvctl compact --at '1h ago'",
                                     [flags](const Context& c) { return Compact(c, *flags); });
   compact->alias("compaction");
   CLI::Option* revision =
       compact->add_option("revision", flags->compact_revision,
-                          "Older revisions can't be read after; 'now' is the newest");
-  AddAtOption(compact, &flags->compact_at, "Keep the history since this time")->excludes(revision);
+                          "The oldest revision that stays readable; 'now' means the current one");
+  AddAtOption(compact, &flags->compact_at, "Keep the key history since this time")
+      ->excludes(revision);
   compact->add_flag("--physical", flags->compact_physical,
-                    "Answer only when the old versions are gone");
+                    "Wait until the old versions have been removed");
 }
 
 StatusOr<ClientOptions> ToClientOptions(const Flags& flags) {

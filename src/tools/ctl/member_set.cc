@@ -230,7 +230,7 @@ void AddMemberSetCommand(CLI::App* group, Subcommands* commands) {
   CLI::App* set = commands->Add(
       group, "set",
       "Add the listed members that are missing, and remove all others, one at a time. No voter is "
-      "removed until all listed members vote. May be run again wherever it was cut off",
+      "removed until all listed members vote. If interrupted, run it again",
       "raftkvctl member set "
       "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380",
       run);

@@ -126,7 +126,7 @@ void AddPutArguments(CLI::App* app, PutFlags* flags) {
 
 void AddGetArguments(CLI::App* app, GetFlags* flags) {
   AddKeyArguments(app, &flags->keys, "Get");
-  app->add_option("--limit", flags->limit, "At most so many keys (0: all)");
+  app->add_option("--limit", flags->limit, "Maximum number of keys (0: all)");
   CLI::Option* revision =
       app->add_option("--rev", flags->revision, "As of this revision (0: the newest)");
   AddAtOption(app, &flags->at, "As of this time")->excludes(revision);
@@ -139,8 +139,9 @@ void AddGetArguments(CLI::App* app, GetFlags* flags) {
   app->add_option("--consistency", flags->consistency,
                   "l: linearizable; s: serializable, from the node asked, maybe stale");
   app->add_flag("--stream", flags->stream,
-                "Print keys as they arrive, all of one revision. This is the default, except for "
-                "tables and other orders than by key; --stream=false reads all in one call");
+                "Print keys as they arrive, all from the same revision. This is the default, "
+                "except for table output and for sorting by anything but the key; --stream=false "
+                "reads all keys in one request");
 }
 
 void AddDelArguments(CLI::App* app, DelFlags* flags) {
@@ -227,7 +228,7 @@ StatusOr<etcdserverpb::WatchCreateRequest> ToWatch(const WatchFlags& flags, Word
   return request;
 }
 
-void AddPermissionKeys(CLI::App* app, KeyFlags* flags) { AddKeyArguments(app, flags, "Mean"); }
+void AddPermissionKeys(CLI::App* app, KeyFlags* flags) { AddKeyArguments(app, flags, "Apply to"); }
 
 StatusOr<authpb::Permission> ToPermission(const std::string& type, const KeyFlags& keys,
                                           WordEncoding encoding) {

@@ -32,17 +32,17 @@ const char* HelpTopicTitle(HelpTopic topic) {
     case HelpTopic::kKeys:
       return "Keys";
     case HelpTopic::kHistory:
-      return "History";
+      return "Key history";
     case HelpTopic::kLeases:
       return "Leases and locks";
     case HelpTopic::kHealth:
       return "Health";
     case HelpTopic::kDiagnostics:
-      return "Who, what and why";
+      return "Diagnostics";
     case HelpTopic::kMembers:
       return "Members";
     case HelpTopic::kBackups:
-      return "Backups, recovery and moving";
+      return "Backup, disaster recovery and migration";
     case HelpTopic::kSecurity:
       return "Security";
     case HelpTopic::kOther:

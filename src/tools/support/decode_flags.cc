@@ -9,16 +9,17 @@
 namespace raftkv::tools {
 
 CLI::Option* DecodeFlags::AddTo(CLI::App* app) {
-  CLI::Option* const decode =
-      app->add_flag("--decode", decodes_,
-                    "Show Kubernetes' objects, JSON and protobuf as YAML, and changes by field");
+  CLI::Option* const decode = app->add_flag(
+      "--decode", decodes_,
+      "Show Kubernetes objects, JSON and protobuf values as YAML, and show changes field by field");
   app->add_flag("--show-secrets", shows_secrets_, "Don't hide the data of Kubernetes' Secrets")
       ->needs(decode);
-  CLI::Option* const set =
-      app->add_option("--descriptor-set", descriptor_set_,
-                      "Name protobuf's fields by this file from 'protoc --include_imports -o FILE'")
-          ->needs(decode);
-  app->add_option("--message", message_, "The values' type in that file, such as shop.Order")
+  CLI::Option* const set = app->add_option("--descriptor-set", descriptor_set_,
+                                           "Take the names of protobuf fields from this file, made "
+                                           "with 'protoc --include_imports -o FILE'")
+                               ->needs(decode);
+  app->add_option("--message", message_,
+                  "The protobuf message type of the values, such as shop.Order")
       ->needs(set);
   return decode;
 }

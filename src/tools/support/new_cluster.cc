@@ -136,16 +136,17 @@ void AddNewClusterOptions(CLI::App* command, NewClusterFlags* flags) {
                       "alone)");
   command
       ->add_option("--initial-cluster-token", flags->initial_cluster_token,
-                   "Of the new cluster, the same for all its members")
+                   "The new cluster's token, which must be the same for all its members")
       ->capture_default_str();
   command
       ->add_option("--initial-advertise-peer-urls", flags->initial_advertise_peer_urls,
                    "Where the other members reach this one")
       ->capture_default_str();
   command
-      ->add_option("--bump-revision", flags->bump_revision,
-                   "Raise the revision by exactly so much (default: by the clock, when the new "
-                   "cluster starts, so that none is given out twice)")
+      ->add_option(
+          "--bump-revision", flags->bump_revision,
+          "Raise the revision by exactly this amount (default: when the new cluster starts, it "
+          "jumps to a revision derived from the clock, so that no revision is used twice)")
       ->check(CLI::NonNegativeNumber);
   command->add_flag_callback(
       "--no-bump-revision",
@@ -153,10 +154,11 @@ void AddNewClusterOptions(CLI::App* command, NewClusterFlags* flags) {
         flags->bump_revision = 0;
         flags->mark_compacted = false;
       },
-      "Leave revision and history as they were: only if no client saw the former cluster");
+      "Keep the revision and the key history. Use this only if no client has seen anything newer "
+      "than the restored data");
   command->add_flag("--drop-auth", flags->drop_auth,
-                    "Leave out users and roles, and turn authentication off: for when the password "
-                    "of root is lost");
+                    "Leave out users and roles, and turn authentication off. Use this if root's "
+                    "password is lost");
 }
 
 StatusOr<store::RestoreOptions> NewClusterOptions(const NewClusterFlags& flags,

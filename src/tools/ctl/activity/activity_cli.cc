@@ -24,14 +24,14 @@ class ActivityCommands final : public Subcommands {
 
     CLI::App* const usage =
         Add(app, "usage", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
-            "Show which prefixes take the space, the reads and the writes",
+            "Show which prefixes use the most space, and get the most reads and writes",
             "raftkvctl usage /registry/",
             WithArguments(std::bind_front(&ActivityCommands::ShowUsage, this)));
-    usage->add_option("prefix,--prefix", prefix_, "Only keys that start so");
-    usage->add_option("--depth", depth_, "How many parts of a key to tell apart")
+    usage->add_option("prefix,--prefix", prefix_, "Only keys with this prefix");
+    usage->add_option("--depth", depth_, "How many levels of prefixes to show")
         ->check(CLI::Range(1, 20))
         ->capture_default_str();
-    usage->add_option("--top", top_, "Show so many of the largest and of the busiest prefixes")
+    usage->add_option("--top", top_, "How many of the largest and of the busiest prefixes to show")
         ->check(CLI::Range(1, 10'000))
         ->capture_default_str();
     usage->add_option("--since", since_,
@@ -40,11 +40,12 @@ class ActivityCommands final : public Subcommands {
     Add(app, "locks", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
         "Show who holds each lock or leads each election, and who waits", "raftkvctl locks jobs/",
         WithArguments([this](const Context& context) { return RunLocks(context, prefix_); }))
-        ->add_option("prefix", prefix_, "Only locks whose names start so");
+        ->add_option("prefix", prefix_, "Only locks whose names have this prefix");
 
     events_.AddFlags(
         Add(app, "events", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
-            "Show one timeline of all members: elections, sickness, alarms, repairs, backups",
+            "Show the events of all members in one timeline: elections, health problems, alarms, "
+            "repairs, backups",
             "raftkvctl events --since 1h",
             WithArguments([this](const Context& context) { return RunEvents(context, events_); })));
   }

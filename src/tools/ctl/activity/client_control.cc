@@ -137,7 +137,7 @@ ClientControl::ClientControl(Subcommands* commands, CLI::App* app) {
       AddCommand(app, "limit", kTraits, "Limit a client's rate of requests and bytes", kExample);
   limit->require_subcommand(1);
   CLI::App* const set = commands->Add(
-      limit, "set", "Set or replace a client's limit, which each member applies by itself",
+      limit, "set", "Set or replace a client's rate limit, which each member enforces separately",
       kExample, std::bind_front(&ClientControl::SetLimit, this));
   AddClientFlags(set);
   set->add_option("--requests", requests_, "Requests per second (default: no limit)");

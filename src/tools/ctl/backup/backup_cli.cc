@@ -13,27 +13,29 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
     const CLI::Option* const format = app->get_option("--write-out");
     return format->count() > 0 && format->as<std::string>() == "json";
   };
-  CLI::App* group = AddCommand(app, "backup", {.topic = HelpTopic::kBackups},
-                               "The continuous backup that raftkvd --backup-to keeps",
-                               "raftkvctl backup list /mnt/backup");
+  CLI::App* group =
+      AddCommand(app, "backup", {.topic = HelpTopic::kBackups},
+                 "Manage, verify and restore the continuous backup that raftkvd --backup-to writes",
+                 "raftkvctl backup list /mnt/backup");
   group->require_subcommand(1);
-  commands->Add(group, "now", "Have the cluster write a full copy, and wait until it was read back",
+  commands->Add(group, "now", "Take a full backup now, and wait until the cluster has read it back",
                 "raftkvctl backup now", [as_json](const Context& c) {
                   return RunBackupNow(c.client, c.output, as_json());
                 });
   commands->Add(group, "take-over",
-                "After a move to new addresses: give the cluster the series that it wrote before",
+                "Make a cluster that has moved to new peer URLs the owner of the backup series "
+                "that it wrote before the move",
                 "raftkvctl backup take-over",
                 [](const Context& c) { return RunBackupTakeOver(c.client, c.output); });
   CLI::App* list = commands->Add(
       group, "list", {.only_reads = true},
-      "Say which moments can be restored, and which files are missing",
+      "Show which points in time can be restored, and which files are missing",
       "raftkvctl backup list s3://backups/raftkv",
       [this, as_json](const Context& c) { return RunBackupList(c.output, source_, as_json()); });
   CLI::App* verify = commands->Add(
       group, "verify",
-      "Restore all of it, and compare the result with each full copy; with --endpoints, also with "
-      "the running cluster",
+      "Verify the backup: restore all of it in a temporary directory, and compare the result with "
+      "each full backup; with --endpoints, also with the running cluster",
       "raftkvctl backup verify /mnt/backup --endpoints 127.0.0.1:2379",
       [this, as_json, app](const Context& c) {
         const CLI::Option* const endpoints = app->get_option("--endpoints");
@@ -45,16 +47,16 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
       });
   CLI::App* restore = commands->Add(
       group, "restore",
-      "Make the data directory of one node of a new cluster, as of any moment; no node needs to "
-      "run",
+      "Restore any point in time into the data directory of one node of a new cluster "
+      "(point-in-time recovery); no node needs to run",
       "raftkvctl backup restore /mnt/backup --to '2027-01-05 14:03' --name n1 --data-dir n1.raftkv "
       "--initial-cluster-token restored --initial-advertise-peer-urls http://10.0.0.1:2380",
       [this](const Context& c) { return RunBackupRestore(c.output, source_, restore_); });
   restore->add_option("--to,--at", restore_.to,
-                      "A revision, or a time such as '2027-01-05 14:03' or '1h ago' (default: the "
-                      "newest moment)");
-  CLI::Option* const data_dir =
-      restore->add_option("--data-dir", restore_.data_dir, "What to make (default: <name>.raftkv)");
+                      "Restore to this revision, or to a time such as '2027-01-05 14:03' or '1h "
+                      "ago' (default: the latest state in the backup)");
+  CLI::Option* const data_dir = restore->add_option(
+      "--data-dir", restore_.data_dir, "The data directory to create (default: <name>.raftkv)");
   restore
       ->add_option(
           "--out", restore_.out,
@@ -66,7 +68,9 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
       ->needs(data_dir);
   AddNewClusterOptions(restore, &restore_);
   for (CLI::App* command : {list, verify, restore}) {
-    command->add_option("place", source_.place.place, "A directory, or s3://BUCKET/PREFIX")
+    command
+        ->add_option("place", source_.place.place,
+                     "The backup storage: a directory, or s3://BUCKET/PREFIX")
         ->required();
     AddBackupSourceFlags(command, &source_);
   }
@@ -74,10 +78,11 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
 
 void BackupCli::AddRollback(CLI::App* app, Subcommands* commands) {
   using Choice = datadir::RollbackChoice::Kind;
-  CLI::App* group = AddCommand(app, "rollback", {.topic = HelpTopic::kBackups},
-                               "Choose between old copies of the data and a newer backup. Run it "
-                               "on one member's machine; it needs no login",
-                               "raftkvctl rollback accept /var/lib/raftkv/data");
+  CLI::App* group =
+      AddCommand(app, "rollback", {.topic = HelpTopic::kBackups},
+                 "Choose between the members' data and a newer backup, after the members were "
+                 "rolled back to disk snapshots. Run it on one member's machine; it needs no login",
+                 "raftkvctl rollback accept /var/lib/raftkv/data");
   group->require_subcommand(1);
   const auto add = [&](const char* name, Choice choice, const char* help, const char* example) {
     const auto run = [this, choice](const Subcommands::Context& c) {
@@ -88,11 +93,12 @@ void BackupCli::AddRollback(CLI::App* app, Subcommands* commands) {
         ->required();
   };
   add("accept", Choice::kAccept,
-      "Say that you rolled back on purpose, best before the members start. It also ends the alert "
-      "about a rollback or an automatic restore",
+      "Keep the members' data, although the backup is newer. If you roll back on purpose, run it "
+      "before the members start. It also clears the alert about a rollback or an automatic restore",
       "raftkvctl rollback accept /var/lib/raftkv/data");
   add("reject", Choice::kReject,
-      "Have members that wait for a choice set their data aside, and restore the backup",
+      "Restore the newer backup: the members that are waiting for this choice move their own data "
+      "aside",
       "raftkvctl rollback reject /var/lib/raftkv/data");
 }
 
@@ -102,24 +108,28 @@ void BackupCli::AddTo(CLI::App* app, Subcommands* commands) {
   AddRollback(app, commands);
   CLI::App* recover =
       commands->Add(app, "recover", {.topic = HelpTopic::kBackups},
-                    "After the loss of a majority: make a surviving member a cluster of its own, "
-                    "with every write "
-                    "that it has. Run it on that machine; it needs no login",
+                    "Recover from a loss of quorum: make a surviving member a cluster of one, with "
+                    "every write that it has. Run it on that member's machine; it needs no login",
                     "raftkvctl recover /var/lib/raftkv/data",
                     [this](const Context& c) { return RunRecover(c.output, recover_); });
   recover
-      ->add_option("data-dir,--data-dir", recover_.data_dirs,
-                   "The survivor's data directory; of several, the best is taken")
+      ->add_option(
+          "data-dir,--data-dir", recover_.data_dirs,
+          "The survivor's data directory; if you give several, the one with the newest log is used")
       ->required();
   recover->add_flag("--dry-run", recover_.is_dry_run,
-                    "Only say how far stopped survivors' logs go, and what may be missing");
-  recover->add_flag("--no-bump-revision", recover_.request.keeps_revisions,
-                    "Keep revisions and history: only if all clients that watch are restarted");
-  recover->add_flag("--here", recover_.request.ignores_better_survivors,
-                    "Go on even if another running survivor has newer writes");
+                    "Change nothing; show where the logs of stopped survivors end, and which "
+                    "writes may be missing");
+  recover->add_flag(
+      "--no-bump-revision", recover_.request.keeps_revisions,
+      "Keep the revision and the key history. Use this only if you restart all clients that watch");
+  recover->add_flag(
+      "--here", recover_.request.ignores_better_survivors,
+      "Recover from this member even if another running survivor has newer writes, or the backup "
+      "shows that the cluster was restored or recovered since this member last ran");
   CLI::App* heal = commands->Add(app->get_subcommand("member"), "heal",
-                                 "Have a member whose data is damaged or gone get it anew from the "
-                                 "others, at the same address",
+                                 "Repair a member whose data is damaged or gone: it gets a fresh "
+                                 "copy from the others, and keeps its address",
                                  "raftkvctl member heal n2", [this](const Context& c) {
                                    return RunMemberHeal(c.client, c.output, member_);
                                  });

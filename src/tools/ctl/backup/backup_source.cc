@@ -23,13 +23,15 @@ std::vector<std::string> BackupSourceFlags::NamedFiles() const {
 
 void AddBackupSourceFlags(CLI::App* command, BackupSourceFlags* flags) {
   backup::AddPlaceFlags(command, &flags->place, /*has_short_names=*/true);
-  command->add_option("--series", flags->series,
-                      "Use only the series whose name begins so, such as with a cluster's id");
-  command->add_option("--history", flags->history,
-                      "Use only the history whose id begins so; backup list shows them");
+  command->add_option(
+      "--series", flags->series,
+      "Use only the backup series whose name begins with this text, such as a cluster's id");
+  command->add_option(
+      "--history", flags->history,
+      "Use only the cluster history whose id begins with this text; 'backup list' shows the ids");
   command->add_option("--scratch-dir", flags->scratch_dir,
-                      "Where to rebuild the data meanwhile (default: $TMPDIR or /tmp; for restore, "
-                      "the new data directory)");
+                      "Temporary directory in which to rebuild the data (default: $TMPDIR or /tmp; "
+                      "for restore, the new data directory)");
 }
 
 StatusOr<std::unique_ptr<BackupSource>> BackupSource::Open(const BackupSourceFlags& flags,

@@ -39,40 +39,41 @@ MigrateCli::MigrateCli(CLI::App* app)
       "At the end, give root the password that it has at the source, in place of the "
       "one in --to-user");
   command_->add_option("--scratch-dir", options_.scratch_dir,
-                       "Where the source's snapshot is kept meanwhile (default: $TMPDIR or /tmp)");
+                       "Temporary directory for the source's snapshot, and for changes that are "
+                       "not copied yet (default: $TMPDIR or /tmp)");
   command_->add_flag("--once", options_.once,
                      "Finish after the first copy, without waiting for Ctrl-C");
-  command_->add_flag("--no-bump-revision", options_.no_bump_revision,
-                     "Where revisions can't be kept, don't raise the target's above the source's: "
-                     "only if you restart every client that remembers a revision");
+  command_->add_flag(
+      "--no-bump-revision", options_.no_bump_revision,
+      "If the copy can't keep the revisions, don't raise the target's revision above the source's. "
+      "Use this only if you restart every client that remembers a revision");
   AddTrialFlags();
 }
 
 void MigrateCli::AddTrialFlags() {
   command_->add_flag("--read-only", options_.is_read_only,
-                     "Make the target refuse other clients' writes until the switch");
+                     "Make the target refuse other clients' writes until you switch over to it");
   command_
-      ->add_flag(
-          "--trial", options_.is_trial,
-          "Follow for weeks: repeat the source's compactions, keep comparing, report, and wait out "
-          "outages. Only Ctrl-C switches over, and only if the clients have stopped")
+      ->add_flag("--trial", options_.is_trial,
+                 "Run a trial, for weeks if you like: keep following the source, repeat its "
+                 "compactions, compare the two clusters, print reports, and wait out outages. Only "
+                 "Ctrl-C switches over, and only if the clients have stopped")
       ->excludes("--once");
   command_
-      ->add_flag(
-          "--way-back", options_.keeps_way_back,
-          "Like --trial; after the switch, write the target's changes to the source until the next "
-          "Ctrl-C, so that clients can go back")
+      ->add_flag("--way-back", options_.keeps_way_back,
+                 "Like --trial, but after the switchover, copy the target's changes back to the "
+                 "source until the next Ctrl-C, so that clients can return to the source")
       ->excludes("--once")
       ->excludes("--copy-root-password");
   command_
-      ->add_flag(
-          "--reseeded", options_.is_reseeded,
-          "Begin a new way back, to a source that was restored from a snapshot of the target")
+      ->add_flag("--reseeded", options_.is_reseeded,
+                 "Start copying changes back to a source that you have just restored from a "
+                 "snapshot of the target")
       ->needs("--way-back");
   command_
-      ->add_option("--compare-rate", options_.compare_rate,
-                   "The most keys a second that a trial compares again, besides the changed ones "
-                   "(default: 500)")
+      ->add_option(
+          "--compare-rate", options_.compare_rate,
+          "How many unchanged keys per second a trial compares again, at most (default: 500)")
       ->check(CLI::Range(1, 5000));
   const auto add_duration = [this](const std::string& flag, std::chrono::milliseconds* duration,
                                    const std::string& help) {
@@ -87,7 +88,7 @@ void MigrateCli::AddTrialFlags() {
   add_duration("--report-interval", &options_.report_interval,
                "How often a trial reports lag, size and read times (default: 1m)");
   add_duration("--max-lag", &options_.lag_max,
-               "A trial warns when the copy is further behind (default: 2s)");
+               "Warn during a trial when the copy lags by more than this (default: 2s)");
 }
 
 std::optional<int> MigrateCli::Run(const ClientOptions& common, const Output& output) const {

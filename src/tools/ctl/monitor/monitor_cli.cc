@@ -17,15 +17,18 @@ MonitorCli::MonitorCli(CLI::App* app)
                          "Check the cluster and its machines, and say what to do; exits with 1 if "
                          "there is a problem",
                          "raftkvctl doctor")) {
-  top_->add_option("--interval", interval_, "Time between two screens")->capture_default_str();
-  top_->add_option("-n,--count", count_, "End after so many screens (default: at Ctrl-C)")
+  top_->add_option("--interval", interval_, "Time between refreshes")->capture_default_str();
+  top_->add_option("-n,--count", count_,
+                   "Exit after this many refreshes (default: run until Ctrl-C)")
       ->check(CLI::PositiveNumber);
   doctor_
-      ->add_option("--disk", disk_, "Check the disk with this directory instead; needs no cluster")
+      ->add_option("--disk", disk_,
+                   "Check the disk that holds this directory, instead of a cluster")
       ->check(CLI::ExistingDirectory);
   doctor_
       ->add_flag("--pull-the-plug", pulls_the_plug_,
-                 "Write to the disk until you cut the power, and print what it has confirmed")
+                 "Write to the disk until you cut the power, and print which writes the disk has "
+                 "confirmed")
       ->needs("--disk");
   doctor_
       ->add_option("--confirmed", confirmed_,

@@ -18,7 +18,7 @@ class QuotaCommands final : public Subcommands {
  public:
   explicit QuotaCommands(CLI::App* app) {
     constexpr char kExample[] = "raftkvctl quota set /registry/events/ --bytes 1GiB --keys 500000";
-    constexpr char kPrefixHelp[] = "The keys that start so; '' stands for all keys";
+    constexpr char kPrefixHelp[] = "The prefix that the quota applies to; '' means all keys";
     CLI::App* const quota = AddCommand(app, "quota", {.topic = HelpTopic::kSecurity, .order = 1},
                                        "Limit the keys and bytes under a prefix", kExample);
     quota->require_subcommand(1);
@@ -26,8 +26,8 @@ class QuotaCommands final : public Subcommands {
                               kExample, std::bind_front(&QuotaCommands::Set, this));
     set->add_option("prefix", prefix_, kPrefixHelp)->required();
     set->add_option("--bytes", bytes_,
-                    "The most that live keys and values may take, such as 10GiB");
-    set->add_option("--keys", keys_, "The most keys that there may be");
+                    "Maximum total size of the current keys and values, such as 10GiB");
+    set->add_option("--keys", keys_, "Maximum number of keys");
     set->add_flag("--warn-only", warn_only_, "Show when the quota is full, but refuse nothing");
     Add(quota, "list", {.only_reads = true}, "List the quotas and their use",
         "raftkvctl quota list", List);

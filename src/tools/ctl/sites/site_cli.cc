@@ -102,63 +102,68 @@ std::vector<std::string> SplitWords(const std::vector<std::string>& words) {
 class SiteCommands final : public Subcommands {
  public:
   explicit SiteCommands(CLI::App* app) {
-    CLI::App* const site = AddCommand(app, "site", {.topic = HelpTopic::kMembers},
-                                      "Data centres: which one votes, and which is the standby",
-                                      "raftkvctl site list");
+    CLI::App* const site =
+        AddCommand(app, "site", {.topic = HelpTopic::kMembers},
+                   "Manage sites (data centres): which one is active, and which is the standby",
+                   "raftkvctl site list");
     site->require_subcommand(1);
     Add(site, "list", {.only_reads = true}, "List the members by site, with each standby's lag",
         "raftkvctl site list", ListSites);
-    CLI::App* const set = Add(site, "set", "Say at which site members run. No vote moves",
-                              "raftkvctl site set east n1 n2 n3",
-                              std::bind_front(&SiteCommands::Set, this, "site set"));
+    CLI::App* const set = Add(
+        site, "set", "Assign members to a site; this does not change which members vote",
+        "raftkvctl site set east n1 n2 n3", std::bind_front(&SiteCommands::Set, this, "site set"));
     set->add_option("site", site_, "The site's name")
         ->required()
         ->check(CLI::Validator(CheckSiteArgument, ""));
-    CLI::App* const unset = Add(site, "unset", "Take their site away from members. No vote moves",
-                                "raftkvctl site unset n4 n5 n6",
-                                std::bind_front(&SiteCommands::Set, this, "site unset"));
+    CLI::App* const unset = Add(
+        site, "unset", "Clear the site of members; this does not change which members vote",
+        "raftkvctl site unset n4 n5 n6", std::bind_front(&SiteCommands::Set, this, "site unset"));
     for (CLI::App* command : {set, unset})
-      command->add_option("members", words_, "Their names or ids")->required();
+      command->add_option("members", words_, "The members' names or ids")->required();
     AddSwitch(site);
     AddTakeover(site);
 
-    CLI::App* const prefer =
-        Add(app, "prefer-leader", {.topic = HelpTopic::kMembers},
-            "Have these members or sites lead while they are healthy, the first before the second",
-            "raftkvctl prefer-leader n1\n  raftkvctl prefer-leader east west",
-            std::bind_front(&SiteCommands::Prefer, this));
-    CLI::Option* const names = prefer->add_option(
-        "names", words_, "Members or sites. Those that are joined by commas rank the same");
-    prefer->add_flag("--none", prefers_none_, "Prefer no member any more")->excludes(names);
+    CLI::App* const prefer = Add(app, "prefer-leader", {.topic = HelpTopic::kMembers},
+                                 "Prefer these members or sites as the leader while they are "
+                                 "healthy; name the most preferred first",
+                                 "raftkvctl prefer-leader n1\n  raftkvctl prefer-leader east west",
+                                 std::bind_front(&SiteCommands::Prefer, this));
+    CLI::Option* const names = prefer->add_option("names", words_,
+                                                  "Members or sites, the most preferred first. "
+                                                  "Names joined by commas have the same priority");
+    prefer->add_flag("--none", prefers_none_, "Remove the preference")->excludes(names);
   }
 
  private:
   void AddSwitch(CLI::App* site) {
     CLI::App* const command =
         Add(site, "switch",
-            "Move the votes to a site, without losing a write. The other sites "
-            "become its standby",
+            "Make a site active, without losing a write: its members become the voters, and those "
+            "of the other sites become standbys",
             "raftkvctl site switch west", std::bind_front(&SiteCommands::Switch, this));
     command
-        ->add_option("sites", words_, "The site that is to vote; or several, which then all vote")
+        ->add_option(
+            "sites", words_,
+            "The site to make active; if you name several, the members of all of them vote")
         ->required()
         ->check(CLI::Validator(CheckSiteArgument, ""));
     command->add_flag("--force", is_forced_,
-                      "Go on if a majority of its members is ready, but not all");
+                      "Switch even if only a majority of the site's members is ready");
   }
 
   void AddTakeover(CLI::App* site) {
-    CLI::App* const command = Add(
-        site, "take-over",
-        "After the loss of the active site: make this member's site active. Says first what may be "
-        "lost. Run it on a standby's machine; it needs no login",
-        "raftkvctl site take-over /var/lib/raftkv/data",
-        [this](const Context& c) { return RunTakeover(c.output, takeover_); });
+    CLI::App* const command =
+        Add(site, "take-over",
+            "Fail over to this member's site after the active site is lost. First shows which "
+            "writes may be lost. Run it on a standby's machine; it needs no login",
+            "raftkvctl site take-over /var/lib/raftkv/data",
+            [this](const Context& c) { return RunTakeover(c.output, takeover_); });
     command
         ->add_option("data-dir,--data-dir", takeover_.data_dir,
                      "The data directory of a running standby")
         ->required();
-    CLI::Option* const yes = command->add_flag("-y,--yes", takeover_.is_confirmed, "Don't ask");
+    CLI::Option* const yes =
+        command->add_flag("-y,--yes", takeover_.is_confirmed, "Don't ask for confirmation");
     command->add_flag("--dry-run", takeover_.is_dry_run, "Only say what may be lost")
         ->excludes(yes);
   }

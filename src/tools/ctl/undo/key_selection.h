@@ -10,8 +10,8 @@
 namespace raftkv::tools::ctl {
 
 inline constexpr char kPatternHelp[] =
-    "Keys that match this as a whole: * is any text without a slash, ** any text, and a backslash "
-    "escapes. May be repeated";
+    "Select the keys whose whole name matches this pattern: * matches any text without a slash, ** "
+    "matches any text, and a backslash escapes. May be repeated";
 
 struct KeySelection {
   std::vector<std::string> keys;

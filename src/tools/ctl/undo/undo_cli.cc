@@ -20,9 +20,10 @@ class UndoCli : public Subcommands {
   explicit UndoCli(CLI::App* app) {
     CLI::App* command =
         Add(app, "undo", {.topic = HelpTopic::kHistory},
-            "Make keys or prefixes what they were at an earlier time, with new writes. Shows what "
-            "would change, and asks. Reads history, or else the continuous backup. A key that "
-            "changes meanwhile is left alone; then the exit code is 1, though others were written",
+            "Restore keys or prefixes to their state at an earlier time, as new writes. Shows what "
+            "would change, and asks for confirmation. The old values come from the key history, or "
+            "else from the continuous backup. A key that changes while the command runs is left "
+            "alone; the exit code is then 1, although the other keys are restored",
             "raftkvctl undo --prefix config/ --at '10m ago'\n"
             "  raftkvctl undo config/log-level --rev 1200 --yes\n"
             "  raftkvctl undo /registry/namespaces/shop --pattern '/registry/**/shop/*' "
@@ -41,17 +42,17 @@ class UndoCli : public Subcommands {
         ->allow_extra_args(false)
         ->take_all();
     command->add_flag("--deleted-only", choices_.deleted_only,
-                      "Only put back deleted keys, the oldest first; leave all that exist");
+                      "Only restore deleted keys, the oldest first; leave existing keys alone");
     CLI::Option* revision = command->add_option("--rev", revision_, "Go back to this revision");
     AddAtOption(command, &at_, "Go back to this time")->excludes(revision);
-    command->add_flag("-y,--yes", is_confirmed_, "Don't ask");
+    command->add_flag("-y,--yes", is_confirmed_, "Don't ask for confirmation");
     command->add_flag("--dry-run", is_dry_run_, "List all that would change, and change nothing");
     command->add_flag("--keep-new", choices_.keep_new, "Don't delete keys that were created since");
     command->add_flag("--restore-expired", choices_.restore_expired,
                       "Also put back keys whose lease has ended, without a lease");
     command->add_option("--backup", backup_.place.place,
-                        "The backup to read if history does not reach back so far: DIR or "
-                        "s3://BUCKET/PREFIX (default: the cluster's --backup-to)");
+                        "The continuous backup to read if the key history does not reach back far "
+                        "enough: DIR or s3://BUCKET/PREFIX (default: the cluster's --backup-to)");
     AddBackupSourceFlags(command, &backup_);
   }
 

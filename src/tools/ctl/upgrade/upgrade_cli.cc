@@ -103,14 +103,15 @@ std::unique_ptr<Subcommands> AddUpgradeCommands(CLI::App* app) {
   auto commands = std::make_unique<Subcommands>();
   CLI::App* const upgrade =
       AddCommand(app, "upgrade", {.topic = HelpTopic::kMembers},
-                 "An upgrade that --hold-upgrades holds", "raftkvctl upgrade status");
+                 "Show or finalize an upgrade that raftkvd --hold-upgrades keeps reversible",
+                 "raftkvctl upgrade status");
   upgrade->require_subcommand(1);
   commands->Add(upgrade, "status", {.only_reads = true},
                 "Show each member's version, and whether it holds the upgrade",
                 "raftkvctl upgrade status", ShowUpgrade);
   commands->Add(
       upgrade, "finalize",
-      "Let the cluster use the new version's features and formats. There is no way back then",
+      "Let the cluster use the new version's features and formats. You can't downgrade afterwards",
       "raftkvctl upgrade finalize", FinalizeUpgrade);
   return commands;
 }
