@@ -105,7 +105,7 @@ def noted_bars(title: str, names: list[str], rows: list[tuple[str, list[float], 
 def over_time(title: str, lines: dict[str, list[tuple[float, float]]], marks: list[tuple[float, str]],
               logarithmic: bool = False) -> str:
     """Draws lines of (second, value), and a vertical line for each mark of (second, label); dotted without a label."""
-    left, right, top, bottom = 60, LABEL_WIDTH + PLOT_WIDTH + VALUE_WIDTH - 20, TITLE_HEIGHT + 42, 320
+    left, right, top, bottom = 60, LABEL_WIDTH + PLOT_WIDTH + VALUE_WIDTH - 20, TITLE_HEIGHT + 55, 333
     lines = {name: [(second, math.log10(value) if logarithmic else value) for second, value in line if value > 0]
              for name, line in lines.items()}
     seconds, values = zip(*([point for line in lines.values() for point in line] or [(1, 1)]))
@@ -124,9 +124,12 @@ def over_time(title: str, lines: dict[str, list[tuple[float, float]]], marks: li
         parts.append(_text(left - 6, y(level) + 4, f"{10.0 ** level if logarithmic else level:,g}", "v", "end"))
     parts += [f'<path d="M{x(second):.1f} {top}V{bottom}" stroke="{COLOURS[1]}" stroke-dasharray="2 3"/>'
               for second, label in marks if not label]
-    for i, (second, label) in enumerate(mark for mark in marks if mark[1]):
-        height = TITLE_HEIGHT + i % 3 * 13  # so that the labels of close marks don't overlap
+    row_ends = [0.0] * 4  # where the last label of each row ends
+    for second, label in sorted(mark for mark in marks if mark[1]):
         shift, anchor = (3, "start") if second < 0.88 * end else (-3, "end")
+        row = row_ends.index(min(row_ends))  # so that the labels of close marks don't overlap
+        row_ends[row] = x(second) + (6 * len(label) if anchor == "start" else 0)
+        height = TITLE_HEIGHT + row * 13
         parts += [_line(x(second), height, bottom, "one"), _text(x(second) + shift, height + 9, label, "v", anchor)]
     for i, ((name, line), colour) in enumerate(zip(lines.items(), LINE_COLOURS)):
         points = " ".join(f"{x(second):.1f},{y(value):.0f}" for second, value in line)
