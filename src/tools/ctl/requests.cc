@@ -140,7 +140,7 @@ void AddGetArguments(CLI::App* app, GetFlags* flags) {
                   "l: linearizable; s: serializable, from the node asked, maybe stale");
   app->add_flag("--stream", flags->stream,
                 "Print keys as they arrive, all from the same revision. This is the default, "
-                "except for table output and for sorting by anything but the key; --stream=false "
+                "except for table output and for any order but ascending by key; --stream=false "
                 "reads all keys in one request");
 }
 
