@@ -133,8 +133,13 @@ std::optional<MergeJob> MergeOfAllTables(const MergeOptions& options, const Merg
 }
 
 // Just above the alarm, an unchecked compaction would still write a table that is too large to copy.
+// It can fill a memtable between two steps of the planner, however small the reserve is.
 bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts) {
-  return !facts.is_damaged && (facts.is_disk_full || facts.free_bytes / 2 < options.reserve_bytes);
+  constexpr uint64_t kMemtables = 4;  // two that are flushed, and their copies
+  const uint64_t margin = std::max(options.reserve_bytes, kMemtables * options.memtable_bytes);
+  const bool is_near_alarm =
+      options.reserve_bytes > 0 && BytesAbove(facts.free_bytes, options.reserve_bytes) < margin;
+  return !facts.is_damaged && (facts.is_disk_full || is_near_alarm);
 }
 
 uint64_t MarkerBytesPerFlush(const MergeOptions& options, const MergeFacts& facts) {

@@ -143,8 +143,9 @@ def test_a_compaction_whose_deletions_exceed_the_reserve_ends_the_alarm(on_volum
     rng = random.Random(1)
     for _ in range(300):
         keys = [b"k" + rng.randbytes(1000) for _ in range(128)]
-        node.client.txn(success=[op_put(key, rng.randbytes(1000)) for key in keys], timeout_s=30)
-        node.client.txn(success=[op_put(key, b"newest") for key in keys], timeout_s=30)
+        for puts in ([op_put(key, rng.randbytes(1000)) for key in keys], [op_put(key, b"newest") for key in keys]):
+            # Unflushed writes count as used space, so a fast machine meets the alarm until the next flush.
+            wait_until(lambda: attempt(node.client.txn, success=puts, timeout_s=30), "the keys are written", 30)
     fill_up_with_ballast(node, 31)
     compact_and_wait_for_room(node)
     assert [kv.value for kv in node.client.prefix(b"k", timeout_s=30).kvs] == [b"newest"] * 300 * 128
