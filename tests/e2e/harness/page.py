@@ -35,6 +35,8 @@ class Page:
             "width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
         self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {
             "features": [{"name": "prefers-color-scheme", "value": scheme}]})
+        # The page learns of the new size only when the browser next draws it.
+        self.driver.execute_async_script("requestAnimationFrame(() => requestAnimationFrame(arguments[0]))")
 
     def set_time_zone(self, name: str) -> None:
         """An empty name gives the browser the machine's zone again."""
