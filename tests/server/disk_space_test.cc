@@ -173,16 +173,16 @@ TEST(MergePlannerTest, ACompactionStopsBeforeTheDiskIsFullAndGoesOnWithMoreRoom)
 
 TEST(MergePlannerTest, ACompactionIsLimitedWhereItsMemtablesWouldNotFitBeyondTheReserve) {
   const auto is_limited = [](uint64_t reserve_mib, uint64_t memtable_mib, uint64_t free_mib) {
-    store::MergePlanner planner(
-        {.reserve_bytes = reserve_mib << 20, .memtable_bytes = memtable_mib << 20});
+    store::MergePlanner planner({.reserve_bytes = reserve_mib << 20});
     store::MergeFacts facts = FactsOfAnEmptyStore();
+    facts.memtable_bytes = memtable_mib << 20;
     facts.compact_revision = 10;
     facts.free_bytes = free_mib << 20;
     return planner.Step(facts).compaction_limit.has_value();
   };
   EXPECT_TRUE(is_limited(256, 64, 511));
   EXPECT_FALSE(is_limited(256, 64, 512));
-  EXPECT_TRUE(is_limited(32, 64, 70));
+  EXPECT_TRUE(is_limited(32, 64, 287));
   EXPECT_FALSE(is_limited(32, 64, 288));
   EXPECT_TRUE(is_limited(256, 512, 1024));
   EXPECT_FALSE(is_limited(0, 64, 70));

@@ -403,7 +403,8 @@ TEST_F(ReadCostTest, AQuietNodeJoinsTheTablesThatItHasFlushed) {
     }
   };
   flush(4);
-  wal::MergeDriver merges(&node_.engine(), {.memtable_bytes = 1 << 20});
+  ASSERT_TRUE(node_.engine().ResizeMemtables(1 << 20, node_.engine().log_memtable_bytes()).ok());
+  wal::MergeDriver merges(&node_.engine());
   merges.free_bytes = uint64_t{100} << 30;
   for (int i = 0; i < 3; ++i)
     EXPECT_TRUE(merges.Step().jobs.empty()) << "they are from before the start";

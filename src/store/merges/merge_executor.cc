@@ -79,6 +79,7 @@ void MergeExecutor::Look(MergeFacts* facts) {
   const FamilyHandle kv = engine_->kv();
   const StatusOr<uint64_t> free = engine_->FreeBytes();
   facts->free_bytes = free.ok() ? *free : UINT64_MAX;
+  facts->memtable_bytes = engine_->kv_memtable_bytes();
   facts->unflushed_bytes = facts->is_compacting() ? UnflushedBytes(engine_, kv.get()) : 0;
   facts->sequence = engine_->db()->GetLatestSequenceNumber();
   if (MergeGuard* const guard = engine_->merge_guard())

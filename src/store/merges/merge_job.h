@@ -25,7 +25,6 @@ struct MergeOptions {
   // Bytes of tables that a rewrite merges a second; 0: no limit. The limit does not apply to large
   // values, nor while the disk is full.
   uint64_t rate_bytes = 0;
-  uint64_t memtable_bytes = 64 << 20;
   uint64_t mebibyte = 1 << 20;  // the simulator shrinks all fixed sizes with this
 };
 
@@ -46,10 +45,11 @@ struct MergeFacts {
 
   // From MergeExecutor::Look.
   uint64_t free_bytes = 0;
-  uint64_t unflushed_bytes = 0;      // of kv; measured only while a compaction runs
-  uint64_t sequence = 0;             // of RocksDB's last write
-  uint64_t stopped_merge_bytes = 0;  // see MergeGuard::TakeStoppedBytes
-  bool is_merge_pending = false;     // RocksDB would begin one by itself
+  uint64_t memtable_bytes = 64 << 20;  // the limit of one, which follows the memory limit
+  uint64_t unflushed_bytes = 0;        // of kv; measured only while a compaction runs
+  uint64_t sequence = 0;               // of RocksDB's last write
+  uint64_t stopped_merge_bytes = 0;    // see MergeGuard::TakeStoppedBytes
+  bool is_merge_pending = false;       // RocksDB would begin one by itself
   rocksdb::ColumnFamilyMetaData kv;
   rocksdb::ColumnFamilyMetaData log;
   std::function<uint64_t()> measure_disk = [] { return uint64_t{0}; };  // the whole database

@@ -128,9 +128,9 @@ void MergePlanner::LookForLongCompaction(const MergeFacts& facts) {
   constexpr uint64_t kTableBytesPerRevisionMax =
       512;  // about, because large values lie in blob files
   const auto revisions = static_cast<uint64_t>(facts.compact_revision - facts.compacted_to);
-  const bool is_long = facts.is_compacting() &&
-                       revisions >= std::max(options_.memtable_bytes / kMarkerBytesPerRevision,
-                                             facts.kv.size / kTableBytesPerRevisionMax);
+  const bool is_long =
+      facts.is_compacting() && revisions >= std::max(facts.memtable_bytes / kMarkerBytesPerRevision,
+                                                     facts.kv.size / kTableBytesPerRevisionMax);
   // Keep gathering for a while after the compaction has ended, so that the rewrite can begin.
   if (is_long || (gathers_markers_until_ && (facts.is_compacting() || rewrite_)))
     gathers_markers_until_ = facts.now + 2 * kRewriteRestMin;
@@ -237,7 +237,7 @@ std::optional<MergeJob> MergePlanner::NextTierJob(const MergeFacts& facts) {
   TierSizes sizes{.middle_bytes = facts.kv.size - level0.size - last.size,
                   .last_bytes = last.size,
                   .blob_bytes = facts.kv.blob_file_size,
-                  .memtable_bytes = options_.memtable_bytes,
+                  .memtable_bytes = facts.memtable_bytes,
                   .spare_bytes = BytesAbove(facts.free_bytes, options_.reserve_bytes)};
   for (const auto& table : level0.files) {
     if (table.being_compacted || std::ranges::count(merged_, table.name) > 0) break;
@@ -348,7 +348,7 @@ MergeSettings MergePlanner::ChooseSettings(const MergeFacts& facts) {
           .compresses_all = facts.is_disk_full,
           .level0_trigger = halved(tier_bytes > 0 ? kTierLevel0Trigger : kLevel0Trigger, 2),
           .level_base_bytes =
-              halved(std::max(kLevelBaseMemtables * options_.memtable_bytes, level0_bytes), least),
+              halved(std::max(kLevelBaseMemtables * facts.memtable_bytes, level0_bytes), least),
           .merge_bytes = halved(merge_bytes, least),
           .file_bytes = std::min(halved(file_bytes, least), TableBytesMax(options_, facts))};
 }

@@ -136,7 +136,7 @@ std::optional<MergeJob> MergeOfAllTables(const MergeOptions& options, const Merg
 // It can fill a memtable between two steps of the planner, however small the reserve is.
 bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts) {
   constexpr uint64_t kMemtables = 4;  // two that are flushed, and their copies
-  const uint64_t margin = std::max(options.reserve_bytes, kMemtables * options.memtable_bytes);
+  const uint64_t margin = std::max(options.reserve_bytes, kMemtables * facts.memtable_bytes);
   const bool is_near_alarm =
       options.reserve_bytes > 0 && BytesAbove(facts.free_bytes, options.reserve_bytes) < margin;
   return !facts.is_damaged && (facts.is_disk_full || is_near_alarm);
@@ -144,7 +144,7 @@ bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts) {
 
 uint64_t MarkerBytesPerFlush(const MergeOptions& options, const MergeFacts& facts) {
   // A memtable grows in blocks, and RocksDB counts the last one as full.
-  const uint64_t block_bytes = std::min<uint64_t>(options.memtable_bytes / 8, 1 << 20);
+  const uint64_t block_bytes = std::min<uint64_t>(facts.memtable_bytes / 8, 1 << 20);
   return block_bytes + std::max(facts.free_bytes / 8, options.mebibyte);
 }
 

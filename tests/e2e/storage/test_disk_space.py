@@ -39,6 +39,15 @@ def on_volume(make_cluster):
         subprocess.run(["umount", node.data_dir], check=True)
 
 
+def write_if_room(node, puts):
+    try:
+        node.client.txn(success=puts, timeout_s=30)
+    except RpcFailed as error:
+        assert "database space exceeded" in str(error)
+        return False
+    return True
+
+
 def fill(node, value_bytes, total_bytes):
     """Puts random values, spread evenly over the groups, until the total or the alarm is reached."""
     # A second call goes on with other keys and values. The same ones again would compress to nothing.
@@ -48,10 +57,7 @@ def fill(node, value_bytes, total_bytes):
     for first in range(present, total_bytes // value_bytes, per_txn):
         puts = [op_put(b"%d/%09d" % (n % _GROUPS, n), rng.randbytes(value_bytes))
                 for n in range(first, first + per_txn)]
-        try:
-            node.client.txn(success=puts, timeout_s=30)
-        except RpcFailed as error:
-            assert "database space exceeded" in str(error)
+        if not write_if_room(node, puts):
             return
 
 
@@ -145,7 +151,7 @@ def test_a_compaction_whose_deletions_exceed_the_reserve_ends_the_alarm(on_volum
         keys = [b"k" + rng.randbytes(1000) for _ in range(128)]
         for puts in ([op_put(key, rng.randbytes(1000)) for key in keys], [op_put(key, b"newest") for key in keys]):
             # Unflushed writes count as used space, so a fast machine meets the alarm until the next flush.
-            wait_until(lambda: attempt(node.client.txn, success=puts, timeout_s=30), "the keys are written", 30)
+            wait_until(lambda: write_if_room(node, puts), "the keys are written", 30)
     fill_up_with_ballast(node, 31)
     compact_and_wait_for_room(node)
     assert [kv.value for kv in node.client.prefix(b"k", timeout_s=30).kvs] == [b"newest"] * 300 * 128

@@ -55,8 +55,7 @@ class TierMergerTest : public ::testing::Test {
     options.kv_memtable_bytes = 128 << 10;
     options.has_merge_planner = true;
     engine_ = store::Engine::Open(options).value();
-    merges_.emplace(engine_.get(),
-                    store::MergeOptions{.memtable_bytes = options.kv_memtable_bytes});
+    merges_.emplace(engine_.get(), store::MergeOptions{});
   }
 
   void Put(uint64_t key) {
@@ -235,8 +234,7 @@ class LongCompactionTest : public TierMergerTest {
  protected:
   // Deletes nine keys in ten, and returns the rewrite's first merge without running it.
   store::MergeJob Compact() {
-    merges_.emplace(engine_.get(),
-                    store::MergeOptions{.memtable_bytes = 16 << 10, .mebibyte = 64 << 10});
+    merges_.emplace(engine_.get(), store::MergeOptions{.mebibyte = 64 << 10});
     merges_->facts.compact_revision = 90'000;
     Step();
     for (int part = 0; part < 9; ++part) {
@@ -255,7 +253,8 @@ class LongCompactionTest : public TierMergerTest {
 
   void ExpectAllIsFreed() {
     EXPECT_EQ(store::MeasureState(engine_.get()).entries, kKeys / 10);
-    EXPECT_EQ(Step(/*free_bytes=*/1 << 30).settings.level_base_bytes, 64 << 10);
+    EXPECT_EQ(Step(/*free_bytes=*/1 << 30).settings.level_base_bytes,
+              4 * engine_->kv_memtable_bytes());
   }
 };
 
