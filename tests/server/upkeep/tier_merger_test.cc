@@ -253,8 +253,7 @@ class LongCompactionTest : public TierMergerTest {
 
   void ExpectAllIsFreed() {
     EXPECT_EQ(store::MeasureState(engine_.get()).entries, kKeys / 10);
-    EXPECT_EQ(Step(/*free_bytes=*/1 << 30).settings.level_base_bytes,
-              4 * engine_->kv_memtable_bytes());
+    EXPECT_EQ(Step(/*free_bytes=*/1 << 30).settings.level_base_bytes, 512 << 10);
   }
 };
 
