@@ -73,7 +73,7 @@ void Filler::ShrinkDisks() {
     first.SetSize(first.bytes() + (shrinks_ ? large : small_disk_bytes_));
   }
   if (shrinks_ && first.bytes() > small_disk_bytes_ - reserve_bytes_) {
-    // No node can survive losing the room for writes that it has already accepted.
+    // The node must still flush the writes that it has accepted, so leave room for them.
     const uint64_t unflushed = hosts_[0]->runs() ? hosts_[0]->node.engine()->MemtableBytes() : 0;
     first.SetSize(first.bytes() + std::max(reserve_bytes_, unflushed) + reserve_bytes_ / 2);
     shrinks_ = false;

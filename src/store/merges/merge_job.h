@@ -45,7 +45,7 @@ struct MergeFacts {
 
   // From MergeExecutor::Look.
   uint64_t free_bytes = 0;
-  uint64_t memtable_bytes = 64 << 20;  // the limit of one, which follows the memory limit
+  uint64_t memtable_bytes = 64 << 20;  // the maximum of one; changes with the memory limit
   uint64_t unflushed_bytes = 0;        // of kv; measured only while a compaction runs
   uint64_t sequence = 0;               // of RocksDB's last write
   uint64_t stopped_merge_bytes = 0;    // see MergeGuard::TakeStoppedBytes

@@ -135,7 +135,7 @@ std::optional<MergeJob> MergeOfAllTables(const MergeOptions& options, const Merg
 // Just above the alarm, an unchecked compaction would still write a table that is too large to copy.
 // It can fill a memtable between two steps of the planner, however small the reserve is.
 bool IsCompactionLimited(const MergeOptions& options, const MergeFacts& facts) {
-  constexpr uint64_t kMemtables = 4;  // two that are flushed, and their copies
+  constexpr uint64_t kMemtables = 4;  // room to flush two, and to copy their tables
   const uint64_t margin = std::max(options.reserve_bytes, kMemtables * facts.memtable_bytes);
   const bool is_near_alarm =
       options.reserve_bytes > 0 && BytesAbove(facts.free_bytes, options.reserve_bytes) < margin;
