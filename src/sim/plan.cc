@@ -193,6 +193,7 @@ void ShrinkSizes(Plan* plan) {
   plan->flags.free_space_reserve_bytes = 0;
   if (plan->of(Fault::kFilling) == 0) return;
   engine.reserve_bytes = plan->flags.free_space_reserve_bytes = 64 * mebibyte;
+  engine.log_merge_floor_bytes = mebibyte;
   engine.manifest_bytes_max = 16 * mebibyte;
   plan->flags.replay_bytes_max = 48 * mebibyte;
   plan->flags.snapshot_catchup_bytes = 128 * mebibyte;

@@ -261,6 +261,24 @@ TEST(MergePlannerTest, TheOldCopiesOfMovedValuesAreFreedWhenMovingPauses) {
   }
 }
 
+TEST(MergePlannerTest, TheLogsDeletedEntriesAreDroppedOnceThereIsRoom) {
+  store::MergePlanner planner({});
+  store::MergeFacts facts = FactsOfAnEmptyStore();
+  facts.log_tidyings = 1;
+  facts.measure_log = [] { return uint64_t{10} << 20; };
+  const auto jobs_with = [&](uint64_t free_mib) {
+    facts.now += std::chrono::minutes(1);
+    facts.free_bytes = free_mib << 20;
+    return planner.Step(facts).jobs.size();
+  };
+  EXPECT_EQ(jobs_with(19), 0u);
+  ASSERT_EQ(jobs_with(20), 1u);
+  planner.OnDone(store::MergeJob::kLog, Status(Code::kResourceExhausted, "no room"), facts);
+  ASSERT_EQ(jobs_with(20), 1u);
+  planner.OnDone(store::MergeJob::kLog, size_t{0}, facts);
+  EXPECT_EQ(jobs_with(20), 0u);
+}
+
 TEST(MergePlannerTest, WhileWritesAreStoppedOnlySettingsThatLiftTheStopAreOrdered) {
   constexpr uint64_t kGibibyte = 1 << 30;
   store::MergePlanner planner({});

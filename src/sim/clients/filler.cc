@@ -73,6 +73,8 @@ void Filler::ShrinkDisks() {
     first.SetSize(first.bytes() + (shrinks_ ? large : small_disk_bytes_));
   }
   if (shrinks_ && first.bytes() > small_disk_bytes_ - reserve_bytes_) {
+    // A file system gives away the space of a deleted file only once a crash can't bring it back.
+    first.SyncEverything();
     // The node must still flush the writes that it has accepted, so leave room for them.
     const uint64_t unflushed = hosts_[0]->runs() ? hosts_[0]->node.engine()->MemtableBytes() : 0;
     first.SetSize(first.bytes() + std::max(reserve_bytes_, unflushed) + reserve_bytes_ / 2);

@@ -211,8 +211,8 @@ StatusOr<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   engine->open_tables_max_ = options.open_tables_max;
   engine->reserve_bytes_ = options.reserve_bytes;
   if (options.has_merge_planner) {
-    engine->merge_guard_ =
-        std::make_shared<MergeGuard>(options.reserve_bytes, options.merges_tables);
+    engine->merge_guard_ = std::make_shared<MergeGuard>(
+        options.reserve_bytes, options.log_merge_floor_bytes, options.merges_tables);
     db_options.listeners.push_back(engine->merge_guard_);
   }
   // Opening may need their space.

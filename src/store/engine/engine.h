@@ -79,7 +79,9 @@ struct EngineOptions {
   uint64_t scan_buffers_bytes = kScanBuffersBytes;
   // Automatic merges of the applied state leave this much of the disk free (merge_guard.h).
   uint64_t reserve_bytes = 0;
-  // If set, they also wait until the planner allows them (merges/merge_planner.h).
+  // A merge that drops deleted entries of the log may use the reserve, down to this many free bytes.
+  uint64_t log_merge_floor_bytes = 1 << 20;
+  // If set, automatic merges wait until the planner allows them (merges/merge_planner.h).
   bool has_merge_planner = false;
   // Set if the log has a thread of its own, which writes of kv must not stall (write_room.h).
   bool has_log_writer = false;

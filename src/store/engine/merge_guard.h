@@ -22,9 +22,12 @@ namespace raftkv::store {
 // Works only on a file system of reserve_file_system.h. Thread-safe.
 class MergeGuard : public rocksdb::EventListener {
  public:
-  // Automatic merges leave `reserve_bytes` free.
-  MergeGuard(uint64_t reserve_bytes, bool allows_merges)
-      : reserve_bytes_(std::max<uint64_t>(reserve_bytes, 1)), allows_merges_(allows_merges) {}
+  // Automatic merges leave `reserve_bytes` free, and those that free space of the log leave
+  // `log_floor_bytes`.
+  MergeGuard(uint64_t reserve_bytes, uint64_t log_floor_bytes, bool allows_merges)
+      : reserve_bytes_(std::max<uint64_t>(reserve_bytes, 1)),
+        log_floor_bytes_(log_floor_bytes),
+        allows_merges_(allows_merges) {}
 
   // Returns false if the start or an automatic merge has found damage, at which merges would fail.
   bool allows_merges() const { return allows_merges_; }
@@ -49,7 +52,7 @@ class MergeGuard : public rocksdb::EventListener {
       // copies tables only to clear their sequence numbers.
       const bool is_needless =
           info.compaction_reason == rocksdb::CompactionReason::kBottommostFiles;
-      keep_free_ = is_needless ? reserve_bytes_ : 1 << 20;
+      keep_free_ = is_needless ? reserve_bytes_ : log_floor_bytes_;
     }
   }
   // Only the subcompaction writes tables. The thread may write the MANIFEST too, which must not fail.
@@ -74,6 +77,7 @@ class MergeGuard : public rocksdb::EventListener {
   static inline thread_local bool is_automatic_ = false;
   static inline thread_local uint64_t keep_free_ = 0;
   const uint64_t reserve_bytes_;
+  const uint64_t log_floor_bytes_;
   std::atomic<bool> allows_merges_;
   std::atomic<uint64_t> floor_bytes_{0};
   std::atomic<uint64_t> stopped_bytes_{0};

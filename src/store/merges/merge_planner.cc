@@ -103,6 +103,8 @@ void MergePlanner::OnDone(MergeJob::Lane lane, const MergeResult& result, const 
   }
   const Code code = result.status().code();
   if (result.ok() || code == Code::kCancelled) return;
+  // While writes are refused, no later tidying may come to ask for the log's space again.
+  if (lane == MergeJob::kLog && code == Code::kResourceExhausted) log_tidyings_ = 0;
   if (code != Code::kUnavailable) LogWarning("{}", result.status().message());
   const bool gives_up_tiers = code != Code::kUnavailable && lane != MergeJob::kLog;
   if (gives_up_tiers) rests_until_[MergeJob::kMain] = facts.now + minutes(10);
@@ -275,8 +277,8 @@ std::optional<MergeJob> MergePlanner::NextLogJob(const MergeFacts& facts) {
   if (is_running_[MergeJob::kLog] || facts.now < rests_until_[MergeJob::kLog]) return std::nullopt;
   MergeJob job{.lane = MergeJob::kLog};
   // RocksDB would drop deleted entries only once eight tables have gathered. Those that stay are copied.
-  if (std::exchange(log_tidyings_, facts.log_tidyings) != facts.log_tidyings &&
-      facts.measure_log() <= facts.free_bytes / 2) {
+  if (log_tidyings_ != facts.log_tidyings && facts.measure_log() <= facts.free_bytes / 2) {
+    log_tidyings_ = facts.log_tidyings;
     job.kind = MergeJob::Kind::kRange;
     job.last_key = facts.log_start;
     return job;
