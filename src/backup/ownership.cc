@@ -106,6 +106,7 @@ Site::Site(const Membership& members, NodeId self, const std::vector<std::string
       continue;
     }
     for (const std::string& url : info->second.peer_urls) {
+      member_urls.insert(url);
       recorded.insert(AddressOf(url));
       // A standby goes on with the cluster's backup when it takes over.
       const bool may_lead = members.IsVoter(id) || !info->second.site.empty();
@@ -113,7 +114,7 @@ Site::Site(const Membership& members, NodeId self, const std::vector<std::string
     }
   }
   has_moved = !recorded.empty() && !Overlap(recorded, addresses);
-  if (has_moved) peer_urls = {own_urls.begin(), own_urls.end()};
+  if (has_moved) peer_urls = member_urls = {own_urls.begin(), own_urls.end()};
 }
 
 std::set<std::string> OwnedBy(const Site& site, const std::vector<Series>& all) {

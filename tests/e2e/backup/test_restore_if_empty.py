@@ -265,6 +265,17 @@ def test_members_that_were_added_come_back_too(make):
     check_serves(cluster, b"v")
 
 
+def test_a_member_that_was_removed_is_not_waited_for(make):
+    cluster = make(2).start()
+    n1, n2 = cluster.nodes
+    raftkvctl([n1], "member", "remove", "n2")
+    cluster.forget_node(n2)
+    del n1.peer_view["n2"]
+    put(cluster, b"v")
+    lose(n1)
+    check_serves(cluster.start(), b"v")
+
+
 def test_a_backup_without_a_history_id_comes_back_with_its_users(make, place):
     release = releases.DATA_DIR / "ffaae1e4e7ed"
     place.rmdir()
