@@ -33,7 +33,11 @@ PeerCaller ReadMetadata(const Find& find) {
   caller.from = NodeId(ParseId(find(kPeerMetaFrom)));
   caller.to = NodeId(ParseId(find(kPeerMetaTo)));
   caller.from_url = find(kPeerMetaFromUrl);
+  // Debian 13's Abseil prefers an overload that Debian 12's lacks. Bad digits fail the later decoding.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
   caller.history = absl::HexStringToBytes(find(kPeerMetaHistory));
+#pragma GCC diagnostic pop
   return caller;
 }
 
