@@ -353,7 +353,7 @@ StatusOr<std::vector<Series>> ReadCatalog(Place* place, const std::string& prefi
     return Status(Code::kNotFound,
                   place->name() + " holds no finished backup" +
                       (prefix.empty() ? "" : " in a series that begins with " + prefix) +
-                      "; name the place that raftkvd has as --backup-to");
+                      "; name the directory or URL that raftkvd has as --backup-to");
   }
   std::ranges::stable_sort(catalog, {}, &Series::LastTimeMs);
   // A wrong clock must not put a series before one that it has replaced.

@@ -55,6 +55,9 @@ bool MayHold(const Series& series, const Target& target) {
 }
 
 Status ErrNotHeld(Place* place, const std::vector<Series>& catalog, const Target& target) {
+  if (!catalog.empty() && std::ranges::all_of(catalog, &Series::is_locked))
+    return {Code::kOutOfRange,
+            "the backup can't be read: " + catalog.back().latest_fault.message()};
   std::string message = place->name() + " does not hold " +
                         (target.time_ms ? FormatMoment(*target.time_ms)
                                         : "revision " + std::to_string(*target.revision));

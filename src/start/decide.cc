@@ -104,7 +104,7 @@ Decision DecideEmpty(const Facts& facts) {
     if (is_auto || rejoin.action == Action::kJoin || rejoin.action == Action::kHeal) return rejoin;
     remedy =
         ". If this node has lost its data, start it with --heal, or run raftkvctl member heal " +
-        flags.name;
+        flags.name + ". If it is new to the cluster, run raftkvctl member add first";
   }
   if (!answers.missing.empty()) {
     if (flags.restore.if_empty && remedy.empty()) {

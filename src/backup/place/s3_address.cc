@@ -21,7 +21,7 @@ Status ParseBucketAndPrefix(const std::string& place, S3Address* address) {
   constexpr size_t kSchemeBytes = 5;
   constexpr size_t kPrefixBytesMax = 800;  // S3 allows 1,024 for a whole key
   if (!absl::StartsWithIgnoreCase(place, "s3://")) {
-    return InvalidArgument("write a place in S3 as s3://BUCKET/PREFIX, with two slashes");
+    return InvalidArgument("write an S3 location as s3://BUCKET/PREFIX, with two slashes");
   }
   const size_t slash = std::min(place.find('/', kSchemeBytes), place.size());
   address->bucket = place.substr(kSchemeBytes, slash - kSchemeBytes);

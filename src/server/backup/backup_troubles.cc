@@ -17,11 +17,11 @@ BackupTrouble DescribeTrouble(BackupWork work, const std::string& cause) {
               true};
     case BackupWork::kTrial:
       return {"this member could not back up if it became the leader: " + cause,
-              "Give it the same access to the place as the leader has.", true};
+              "Give it the same access to the backup storage as the leader has.", true};
     case BackupWork::kReading:
       return {"the backup can't be read back: " + cause,
               "Until it can, nobody knows whether it can be restored, and nothing expires. Check "
-              "the right to read there.",
+              "that this member has permission to read it.",
               true};
     case BackupWork::kReadingOlder:
       return {"an older part of the backup can't be read back: " + cause, "It is tried again."};
@@ -30,9 +30,10 @@ BackupTrouble DescribeTrouble(BackupWork work, const std::string& cause) {
               "The newest moments don't need that file. 'raftkvctl backup verify' says which do. "
               "This warning ends when they expire."};
     case BackupWork::kDeleting:
-      return {"expired files of the backup can't be deleted: " + cause,
-              "The place keeps growing. Allow deleting, or make --backup-retention longer than the "
-              "time for which the place protects its files."};
+      return {
+          "expired files of the backup can't be deleted: " + cause,
+          "The backup keeps growing. Allow deleting, or make --backup-retention longer than the "
+          "time for which the storage protects its files."};
     case BackupWork::kMerging:
       return {"small files of the backup can't be merged: " + cause,
               "A restore takes longer until they are. It is tried again."};

@@ -280,7 +280,7 @@ void AddMetrics(Metrics* metrics, store::KvStore* state) {
                   static_cast<double>(applied.session_limits.ttl_ms) / 1000);
     out->SetGauge("raftkv_auth_enabled", "1 while authentication is on, else 0",
                   state->auth_stamp() == 0 ? 0 : 1);
-    out->SetGauge("raftkv_auth_revision", "Counts changes of users, roles and rights",
+    out->SetGauge("raftkv_auth_revision", "Counts changes of users, roles and permissions",
                   state->auth()->revision());
     out->SetGauge("raftkv_live_index_bytes", "Memory of the index of live keys and leases",
                   state->live_index_bytes());

@@ -277,8 +277,8 @@ std::shared_ptr<grpc::Channel> Client::NewChannel(const std::string& endpoint) {
 
 std::string Client::Explain(const std::string& endpoint) const {
   if (!options_.explain_problems) return "";
-  const std::string problem =
-      FindConnectionProblem(endpoint, *options_.certificates, options_.dial_timeout);
+  const std::string problem = FindConnectionProblem(
+      endpoint, *options_.certificates, options_.dial_timeout, options_.tls_flag_prefix);
   return problem.empty() ? "" : ": " + problem;
 }
 

@@ -40,6 +40,7 @@ struct ClientOptions {
   // If no connection can be made or no answer comes, find out why and add it to the error. That may
   // take a few seconds.
   bool explain_problems = false;
+  std::string tls_flag_prefix = "--";  // what those explanations put before cacert, cert and key
   std::chrono::milliseconds dial_timeout{2000};
   std::chrono::milliseconds command_timeout{5000};  // for the whole call, with its retries
 };

@@ -89,20 +89,23 @@ bool WasAlert() {
   return ERR_GET_LIB(error) == ERR_LIB_SSL && ERR_GET_REASON(error) > SSL_AD_REASON_OFFSET;
 }
 
-std::string DescribeRefusal(const Status& refusal) {
+std::string DescribeRefusal(const Status& refusal, const std::string& flag_prefix) {
   if (refusal.code() != Code::kNotFound) return refusal.message();
-  return "no authority that is trusted here has signed its certificate; --cacert names the file of "
-         "the one that did";
+  return "no authority that is trusted here has signed its certificate; " + flag_prefix +
+         "cacert names the file of the one that did";
 }
 
 // Returns why the server closed the connection after the handshake, or "" if it did not. With TLS
 // 1.3 a server checks the client's certificate only then, and a gRPC server does not say why it
 // closes.
-std::string WaitForOpinion(SSL* connection, bool has_certificate) {
+std::string WaitForOpinion(SSL* connection, bool has_certificate, const std::string& flag_prefix) {
   char first = 0;
   const int read = SSL_read(connection, &first, 1);
   if (read > 0 || SSL_get_error(connection, read) == SSL_ERROR_WANT_READ) return "";
-  if (!has_certificate) return "it demands a certificate of its clients: give --cert and --key";
+  if (!has_certificate) {
+    return "it demands a certificate of its clients: give " + flag_prefix + "cert and " +
+           flag_prefix + "key";
+  }
   return "it refuses this client's certificate, which may be expired, revoked, or of an authority "
          "that the server does not trust";
 }
@@ -110,7 +113,8 @@ std::string WaitForOpinion(SSL* connection, bool has_certificate) {
 }  // namespace
 
 std::string FindConnectionProblem(const std::string& endpoint, const tls::CertificateFiles& files,
-                                  std::chrono::milliseconds timeout) {
+                                  std::chrono::milliseconds timeout,
+                                  const std::string& flag_prefix) {
   const StatusOr<Url> url =
       ParseUrl(endpoint.starts_with("https://") ? endpoint : "http://" + endpoint);
   if (!url.ok()) return "";
@@ -128,8 +132,8 @@ std::string FindConnectionProblem(const std::string& endpoint, const tls::Certif
   const bool connected = SSL_connect(connection.get()) == 1;
   const bool speaks_tls = connected || !handshake.refusal.ok() || WasAlert();
   if (!url->is_https) {
-    return speaks_tls ? "it speaks TLS: write https://" + endpoint +
-                            ", and --cacert with the authority's certificate"
+    return speaks_tls ? "it speaks TLS: write https://" + endpoint + ", and " + flag_prefix +
+                            "cacert with the authority's certificate"
                       : "";
   }
   if (!speaks_tls) {
@@ -141,10 +145,10 @@ std::string FindConnectionProblem(const std::string& endpoint, const tls::Certif
     }
     return "it takes the connection, but does not answer; see whether it is overloaded or stopped";
   }
-  if (!connected && !handshake.refusal.ok()) return DescribeRefusal(handshake.refusal);
+  if (!connected && !handshake.refusal.ok()) return DescribeRefusal(handshake.refusal, flag_prefix);
   if (!connected) return "it ended the TLS handshake (" + tls::LastOpensslError() + ")";
   ERR_clear_error();
-  return WaitForOpinion(connection.get(), files.config().has_certificate());
+  return WaitForOpinion(connection.get(), files.config().has_certificate(), flag_prefix);
 }
 
 }  // namespace raftkv::tools::ctl

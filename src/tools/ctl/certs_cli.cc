@@ -116,9 +116,12 @@ std::string HowToServe(const std::string& directory, const std::string& member) 
   return out;
 }
 
-// Prints how to use the files, with commands to copy.
-void PrintNextSteps(const std::string& directory, const std::vector<HeldCertificate>& all,
-                    std::ostream* out) {
+// Prints how to use the files, with commands to copy. The examples prefer those in `requests`.
+void PrintNextSteps(const std::string& directory, std::vector<HeldCertificate> all,
+                    const std::vector<CertificateRequest>& requests, std::ostream* out) {
+  std::ranges::stable_partition(all, [&requests](const HeldCertificate& each) {
+    return std::ranges::count(requests, each.name, &CertificateRequest::common_name) > 0;
+  });
   const auto first = [&all](Role role) {
     return std::find_if(all.begin(), all.end(), [role](const HeldCertificate& each) {
       return each.role == role && !each.revoked;
@@ -213,7 +216,8 @@ Status CertsCli::Create(const Output& output) const {
                 << "\n";
   }
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<HeldCertificate> all, held->List());
-  PrintNextSteps(std::filesystem::absolute(directory).lexically_normal(), all, output.out);
+  PrintNextSteps(std::filesystem::absolute(directory).lexically_normal(), all, requests,
+                 output.out);
   return Status::Ok();
 }
 
@@ -277,7 +281,9 @@ Status CertsCli::Revoke(const Output& output) const {
   *output.out
       << "\nCopy ca.crl to every member, over the old one. It counts for new connections within "
          "two seconds, if the\nmember was started with --client-crl-file and --peer-crl-file. "
-         "Connections that are open stay open:\nrestart the members one by one to end them.\n";
+         "Connections that are open stay open:\nend them with raftkvctl disconnect --certificate "
+         "NAME, or "
+         "restart the members one by one.\n";
   return Status::Ok();
 }
 

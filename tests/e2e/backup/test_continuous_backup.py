@@ -43,6 +43,17 @@ def test_another_member_goes_on_without_a_gap(make_cluster, tmp_path):
         assert message in raftkvctl([], "backup", "restore", place, "--to", to, "--out", tmp_path / "f", code=code)
 
 
+def test_a_missing_key_is_not_called_missing_data(make_cluster, tmp_path):
+    place, key = tmp_path / "backup", tmp_path / "key"
+    key.write_text("ab" * 32)
+    wait_backed_up(make_cluster(1, backup_to=place, backup_key_file=key, **QUICK).start().nodes[0])
+    for arguments in (["list", place], ["restore", place, "--to", "1s ago", "--out", tmp_path / "f"]):
+        done = run_raftkvctl([], "backup", *arguments)
+        said = (done.stdout + done.stderr).decode()
+        assert done.returncode == 1 and "give its key with --backup-key-file" in said
+        assert "does not hold" not in said and "Nothing can be restored" not in said
+
+
 @pytest.mark.parametrize("harm", ["missing", "cut", "altered", "missing at the end"])
 def test_a_bad_file_is_named_with_the_last_good_moment(make_cluster, tmp_path, harm):
     place = tmp_path / "backup"

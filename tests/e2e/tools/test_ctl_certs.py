@@ -66,3 +66,8 @@ def test_a_cluster_with_certificates_made_by_one_command(make_cluster, tmp_path)
     wait_until(lambda: all(done.returncode == 1 and "it refuses this client's certificate" in
                            done.stderr for done in answer("guest", "1s")), "all members refuse it")
     assert all(done.returncode == 0 for done in answer("root"))
+
+    assert "/client-worker.crt --key" in raftkvctl("certs", "create", "--dir", directory, "--client=worker").stdout
+    first, second = (f"https://{node.address}" for node in cluster.nodes[:2])
+    refused = raftkvctl("migrate", "--from", first, "--to", second, "--once")
+    assert refused.returncode == 1 and re.search("--(from|to)-cacert names", refused.stderr), refused.stderr

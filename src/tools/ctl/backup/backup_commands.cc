@@ -41,6 +41,7 @@ class SeriesPrinter {
   void Add(const backup::Series& series, const backup::Survey& survey,
            const std::vector<std::string>& checks = {}) {
     has_faults_ = has_faults_ || !survey.faults.empty();
+    has_locked_series_ = has_locked_series_ || series.is_locked();
     if (!survey.spans.empty()) newest_ = survey.spans.back().to;
     nlohmann::ordered_json spans = nlohmann::ordered_json::array();
     std::string text = "series " + series.name + ": " + HumanBytes(series.bytes()) +
@@ -84,6 +85,8 @@ class SeriesPrinter {
       const std::string ago = FormatSpan(std::max<int64_t>(NowMs() - newest_->time_ms, 0));
       out_ << "The last moment that can be restored is " << Describe(*newest_)
            << (newest_->time_ms == 0 ? "" : ", " + ago + " ago") << ".\n";
+    } else if (has_locked_series_) {
+      out_ << "What can be restored is unknown until the backup can be read.\n";
     } else {
       out_ << "Nothing can be restored.\n";
     }
@@ -96,6 +99,7 @@ class SeriesPrinter {
   nlohmann::ordered_json all_ = nlohmann::ordered_json::array();
   std::optional<backup::Moment> newest_;
   bool has_faults_ = false;
+  bool has_locked_series_ = false;
 };
 
 void AddComparison(Client* client, bool must_compare, const StatusOr<OwnSeries>& own,

@@ -8,6 +8,7 @@ namespace raftkv::tools::ctl {
 
 void MigrateCli::ClusterFlags::AddTo(CLI::App* command, const std::string& flag,
                                      const std::string& cluster, const std::string& user_variable) {
+  flag_prefix = flag + "-";
   command->add_option(flag, endpoints, "Endpoints of the " + cluster + ", separated by commas")
       ->required();
   command->add_option(flag + "-cacert", tls.cacert, "Like --cacert, for the " + cluster);
@@ -21,6 +22,7 @@ void MigrateCli::ClusterFlags::AddTo(CLI::App* command, const std::string& flag,
 
 Status MigrateCli::ClusterFlags::ApplyTo(ClientOptions* options) const {
   RAFTKV_ASSIGN_OR_RETURN(options->login, MakeLogin(login));
+  options->tls_flag_prefix = flag_prefix;
   return SetEndpoints(endpoints, tls, options);
 }
 

@@ -25,6 +25,7 @@ class MigrateCli {
 
  private:
   struct ClusterFlags {
+    std::string flag_prefix;
     std::string endpoints;
     TlsFlags tls;
     LoginFlags login;

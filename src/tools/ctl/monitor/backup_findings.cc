@@ -80,7 +80,7 @@ Finding AboutNewestMoment(const raftkvpb::MemberOverview& member, const std::str
     const std::string fact = "nothing is known to be restorable from " + place + error;
     if (error.empty())
       return AboutBackup(kWarning, fact, "The first full copy is not finished yet.");
-    return AboutBackup(kProblem, fact, "Once the place works, the backup begins by itself.");
+    return AboutBackup(kProblem, fact, "Once its storage works, the backup begins by itself.");
   }
   const std::string fact = "the newest moment that can be restored from " + place + " is " +
                            FormatSpan(static_cast<int64_t>(age * 1000)) + " old" + error;
@@ -88,7 +88,7 @@ Finding AboutNewestMoment(const raftkvpb::MemberOverview& member, const std::str
     return AboutBackup(
         kProblem, fact,
         "Later writes are in no backup. Check that there is a leader, and that it can write "
-        "to this place; the backup then goes on by itself.");
+        "to this storage; the backup then goes on by itself.");
   }
   if (error.empty()) return AboutReadBack(member, fact);
   return AboutBackup(kWarning, fact, "It is tried again. The leader's log tells more.");

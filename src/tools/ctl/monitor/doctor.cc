@@ -105,7 +105,8 @@ class Examination {
       Problem(
           NameOf(member) + ": " + member.error(),
           "Start it, or check that the other members can reach its peer URL. If it is gone "
-          "for good, use 'raftkvctl member replace'; if only its data is, start it with --heal.");
+          "for good, use 'raftkvctl member replace' while there is a quorum; if only its data is, "
+          "start it with --heal.");
     }
   }
 
