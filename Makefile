@@ -1,17 +1,83 @@
 # The commands people type. What they do is in scripts/; CMake builds (CMakePresets.json).
+# `make help` lists the lines with ##, under the headings with ##@.
 .DEFAULT_GOAL := help
-.PHONY: run check build package test-distros asan tsan fuzz soak sim bench lint format tidy clean help
 SHELL := /bin/bash
+
+# This comes first, because the scripts need Linux's own tools even to say what is missing.
+ifneq ($(shell uname -s),Linux)
+ifneq ($(filter-out help clean,$(MAKECMDGOALS)),)
+$(error raftkv builds and runs only on Linux. Run make in a container or virtual machine with Debian 12 or 13: \
+  see "macOS and Windows" in docs/operate/install.md)
+endif
+endif
+
+##@ Start here
+.PHONY: run test build install package
 
 run: ## Install what is missing, build, and run three nodes on this machine (Ctrl-C stops them): make run [TLS=1]
 	@scripts/install-deps --run
 	@scripts/build release raftkvd $(if $(filter-out 0,$(TLS)),raftkvctl)
 	@RAFTKV_TLS=$(or $(TLS),0) RAFTKV_BUILD_CTL=1 exec scripts/run-cluster
 
+test: ## Build, and run the unit tests and one end-to-end test for each feature
+
+build: ## Install what is missing and build everything (build/release/bin)
+	@scripts/install-deps --test
+	@scripts/build release
+
+PREFIX ?= /usr/local
+# The recipes read these from the environment, where spaces and quotes do no harm.
+install uninstall: export PREFIX := $(PREFIX)
+install: export BUILD = release
+install: ## Build, and install below a directory: make install [PREFIX=/usr/local] [DESTDIR=dir] [BUILD=fast]
+	@scripts/install "$$PREFIX" "$$BUILD"
+
+package image bench bench-page: export RAFTKV_LIBRARIES = system
+package: BUILD = fast
+package: ## Build the Debian packages raftkv-server and raftkv-tools (build/packages): make package [BUILD=release]
+	@[[ '$(BUILD)' =~ ^(fast|release)$$ ]] || { echo "raftkv: BUILD is '$(BUILD)'; choose fast or release" >&2; exit 1; }
+	@scripts/install-deps
+	@scripts/build $(BUILD) packaged
+	@umask 022 && cpack --config build/$(BUILD)/CPackConfig.cmake -B build/packages
+
+##@ Other ways to install, and cleaning up
+.PHONY: image dist arm64 uninstall clean help
+
+image: export BUILD = fast
+image: export FORMAT = docker
+image: ## Build the container image, as an archive in build/image: make image [BUILD=release] [FORMAT=oci]
+	@scripts/install-deps --image
+	@scripts/build-image "$$BUILD" "$$FORMAT"
+
+dist: ## Build an archive that runs on any x86-64 Linux with glibc 2.28 (build/dist); needs micromamba, mamba or conda
+	@scripts/build conda packaged
+	@build/conda-clients/bin/python3 packaging/dist.py build/dist
+
+arm64: ## Cross-compile the server and tools for this Debian on arm64 (build/arm64/bin)
+	@scripts/install-deps --arm64
+	@scripts/build arm64 raftkvd raftkvctl raftkv-dump raftkv-check raftkv-bench
+
+uninstall: ## Remove what make install installed: make uninstall [PREFIX=/usr/local] [DESTDIR=dir]
+	@scripts/install --uninstall "$$PREFIX"
+
+clean: ## Remove what was built (not ./data)
+	@rm -rf build/release build/fast build/conda build/arm64 build/dist build/packages build/image build/tmp build/debug build/dev build/asan build/tsan build/fuzz build/mutations build/e2e-logs build/mypy build/results
+
+help: ## This list
+	@awk -F ':.*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
+	  /^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' Makefile
+
+##@ Developing. The tiers of tests, make test too, take [ONLY=tests/FOLDER-OR-FILE]
+.PHONY: check test-loops lint format tidy
+
+check: ## Build, and run the quick tests: most unit tests and a few with real clusters
+	@scripts/install-deps --test
+	@scripts/build release main_tier
+	@scripts/test release -LE '^(tier_perf|tier_ecosystem|slow)$$'
+
 # Tiers that are named together run as one, so that builds overlap with tests that wait, and one count ends them.
 TIERS := test test-e2e test-sanitizers test-ecosystem test-perf test-all
 .PHONY: $(TIERS) tiers
-test: ## Build, and run the unit tests and one journey for each feature. Each tier takes [ONLY=tests/FOLDER-OR-FILE]
 test-e2e: ## The other tests with real processes
 test-sanitizers: ## The server's tests under AddressSanitizer, UndefinedBehaviorSanitizer and ThreadSanitizer
 test-ecosystem: ## The tests with a browser, Patroni, Prometheus, proxies, S3, other clients and the image
@@ -22,73 +88,37 @@ $(TIERS): tiers
 tiers:
 	@scripts/test-tiers $(if $(ONLY),--only '$(ONLY)') $(filter $(TIERS),$(MAKECMDGOALS))
 
-check: ## Build, and run the quick tests: most unit tests and a few with real clusters
-	@scripts/install-deps --test
-	@scripts/build release main_tier
-	@scripts/test release -LE '^(tier_perf|tier_ecosystem|slow)$$'
+test-loops: ## make test and test-e2e, with four event loops for clients in the journeys too [ONLY=...]
+	@RAFTKV_PROCESSORS=8 $(MAKE) --no-print-directory test test-e2e
 
-build: ## Install what is missing and build everything (build/release/bin)
-	@scripts/install-deps --test
-	@scripts/build release
+lint: ## Run the linters on the files added after commit 6c7ff7c: make lint [FILES=paths]
+	@scripts/install-deps --lint
+	@scripts/lint $(FILES)
 
-package image bench bench-page: export RAFTKV_LIBRARIES = system
-package: BUILD = fast
-package: ## Build the Debian packages raftkv-server and raftkv-tools (build/packages): make package [BUILD=release]
-	@[[ '$(BUILD)' =~ ^(fast|release)$$ ]] || { echo "raftkv: BUILD is '$(BUILD)'; choose fast or release" >&2; exit 1; }
-	@scripts/install-deps
-	@scripts/build $(BUILD) packaged
-	@umask 022 && cpack --config build/$(BUILD)/CPackConfig.cmake -B build/packages
+format: ## Format the C++ files that are new or have uncommitted changes
+	@scripts/install-deps --lint
+	@scripts/format
 
-.PHONY: dist test-dist test-conda arm64 test-arm64
-dist: ## Build an archive that runs on any x86-64 Linux with glibc 2.28 (build/dist); needs micromamba, mamba or conda
-	@scripts/build conda packaged
-	@build/conda-clients/bin/python3 packaging/dist.py build/dist
+tidy: ## Run clang-tidy with its slow analyzer, for advice, on old files too: make tidy [FILES=src]
+	@scripts/install-deps --lint
+	@scripts/tidy --advice $(or $(FILES),src)
 
-test-dist: dist ## Use that archive in a root that has only glibc 2.28 and a shell; needs bubblewrap
-	@scripts/conda-env --shell
-	@cd tests/e2e && ../../build/conda-clients/bin/python3 -B -m pytest -q platforms/test_dist.py
+##@ Benchmarks
+.PHONY: bench bench-page
 
-test-conda test-arm64: export RAFTKV_LIBRARIES = system
-test-conda: ## On Debian: make test with conda-forge's libraries; then that build and Debian's share directories and a cluster
-	@RAFTKV_LIBRARIES=conda scripts/test-tiers test
-	@scripts/install-deps --test
-	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-check
-	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q platforms/test_other_builds.py -k conda
-	@cd tests/e2e && RAFTKV_WRITER="$(CURDIR)/build/conda/bin/raftkvd" /usr/bin/python3 -B -m pytest -q salvage/test_salvage_sweep.py -k node
+bench: ## Install etcd's server (not started) to measure against, and build
+	@scripts/install-deps --bench
+	@scripts/fetch-etcd || echo "raftkv: the benchmarks will use the etcd on PATH"
+	@scripts/build fast raftkvd raftkvctl raftkv-bench raftkv-watch-bench raftkv-mix ceiling time_locks
 
-arm64: ## Cross-compile the server and tools for this Debian on arm64 (build/arm64/bin)
-	@scripts/install-deps --arm64
-	@scripts/build arm64 raftkvd raftkvctl raftkv-dump raftkv-check raftkv-bench
+bench-page: ## Measure beside etcd for half an hour, and write docs/reference/benchmarks.md; needs an idle machine
+	@scripts/install-deps --bench
+	@scripts/fetch-etcd
+	@bench/page
 
-test-arm64: arm64 ## Under qemu-user: the store's tests, crashes, and directories and a cluster shared with x86-64
-	@scripts/build arm64 common_test store_test store_threads_test
-	@scripts/test arm64 -L '^(common|store|store_threads)_test$$'
-	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-check
-	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q platforms/test_other_builds.py -k arm64
+##@ Long tests, which CI leaves out
+.PHONY: release-check test-fast test-mutations sim fuzz soak test-power test-upgrades asan tsan
 
-.PHONY: install uninstall image test-packaging
-PREFIX ?= /usr/local
-# The recipes read these from the environment, where spaces and quotes do no harm.
-install uninstall: export PREFIX := $(PREFIX)
-install: export BUILD = release
-install: ## Build, and install below a directory: make install [PREFIX=/usr/local] [DESTDIR=dir] [BUILD=fast]
-	@scripts/install "$$PREFIX" "$$BUILD"
-
-uninstall: ## Remove what make install installed: make uninstall [PREFIX=/usr/local] [DESTDIR=dir]
-	@scripts/install --uninstall "$$PREFIX"
-
-image: export BUILD = fast
-image: export FORMAT = docker
-image: ## Build the container image, as an archive in build/image: make image [BUILD=release] [FORMAT=oci]
-	@scripts/install-deps --image
-	@scripts/build-image "$$BUILD" "$$FORMAT"
-
-test-packaging: ## Try make install as an ordinary user from a clone and from an archive, the packages, and loading the image
-	@scripts/install-deps --packaging
-	@scripts/build release packaged
-	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q packaging
-
-.PHONY: release-check test-fast test-mutations
 release-check: ## Run what CI leaves out, or resume it (hours): make release-check [STEPS='perf fast'] [AGAIN=1] [STATUS=1]
 	@exec scripts/release-check $(if $(filter-out 0,$(AGAIN)),--again) $(if $(filter-out 0,$(STATUS)),--status) $(STEPS)
 
@@ -104,68 +134,6 @@ test-mutations: ## Check that the simulator finds every planted bug
 	@scripts/install-deps
 	@scripts/sim-mutations
 
-.PHONY: test-upgrades
-test-upgrades: build ## Compile every release, and upgrade a cluster under load from each (make test-e2e takes two)
-	@scripts/install-deps --e2e
-	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_etcd_snapshots|e2e_backup_owner'
-
-.PHONY: test-loops
-test-loops: ## make test and test-e2e, with four event loops for clients in the journeys too [ONLY=...]
-	@RAFTKV_PROCESSORS=8 $(MAKE) --no-print-directory test test-e2e
-
-.PHONY: test-helm
-test-helm: ## As root: install the Helm chart into a real API server, and run its pods through scaling, losses and upgrades
-	@scripts/install-deps --helm
-	@tests/helm/install-tools
-	@scripts/build release raftkvd raftkvctl
-	@tests/helm/run
-
-.PHONY: test-kubernetes
-test-kubernetes: ## Inspect and repair a cluster under a real API server, and compare decoded objects with kubectl's
-	@scripts/install-deps --kubernetes
-	@tests/helm/install-tools
-	@scripts/build release raftkvd raftkvctl raftkv-dump
-	@/usr/bin/python3 -B -m pytest -q tests/kubernetes
-
-.PHONY: test-power
-test-power: ## Cut the power under a real kernel in QEMU, and try a node's memory limit in a real cgroup there
-	@scripts/install-deps --power
-	@scripts/fetch-kernel
-	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-bench raftkv-powercut
-	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/powercut/real_kernel
-
-.PHONY: test-etcd test-docker
-test-etcd: ## Build etcd's own end-to-end tests from Debian's packages, and run them against raftkv [ONLY=regex]
-	@scripts/install-deps --etcd-suite
-	@scripts/build release raftkvd
-	@tests/etcd_suite/run "$$ONLY"
-
-test-docker: $(if $(IMAGE),,image) ## Run the image and compose.yaml on real Docker, in QEMU [BUILD=release] [IMAGE=archive]
-	@scripts/install-deps --docker
-	@scripts/fetch-kernel
-	@/usr/bin/python3 -B -m pytest -q -s tests/docker
-
-test-distros: ## As root: try make run, make test and the packages on a fresh Debian 12 and 13 (hours)
-	@scripts/install-deps --distros
-	@tests/distros/run
-
-asan: ## Build and test with AddressSanitizer and UndefinedBehaviorSanitizer
-	@scripts/install-deps --e2e --ecosystem --sanitizers
-	@scripts/build asan
-	@scripts/test asan
-
-tsan: ## Build and test with ThreadSanitizer
-	@scripts/install-deps --e2e --ecosystem --sanitizers
-	@scripts/build tsan
-	@scripts/test tsan
-
-fuzz: ## Install clang, and fuzz every decoder for a minute: make fuzz [SECONDS=60] [TARGET=name]
-	@scripts/install-deps --fuzz
-	@scripts/fuzz $(or $(SECONDS),60) $(TARGET)
-
-soak: build ## Run the long tests (minutes, gigabytes); or a cluster under load and faults, with plots: make soak [HOURS=n]
-	@RAFTKV_SOAK_HOURS=$(HOURS) scripts/soak $(if $(HOURS),test_hours.py)
-
 sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	@scripts/install-deps
 	@scripts/build release raftkv-sim
@@ -177,31 +145,85 @@ sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	  run 1/8 --sick-members; run 1/8 --filling-disks; \
 	  exit $$status
 
-bench: ## Install etcd's server (not started) to measure against, and build
-	@scripts/install-deps --bench
-	@scripts/fetch-etcd || echo "raftkv: the benchmarks will use the etcd on PATH"
-	@scripts/build fast raftkvd raftkvctl raftkv-bench raftkv-watch-bench raftkv-mix ceiling time_locks
+fuzz: ## Install clang, and fuzz every decoder for a minute: make fuzz [SECONDS=60] [TARGET=name]
+	@scripts/install-deps --fuzz
+	@scripts/fuzz $(or $(SECONDS),60) $(TARGET)
 
-.PHONY: bench-page
-bench-page: ## Measure beside etcd for half an hour, and write docs/reference/benchmarks.md; needs an idle machine
-	@scripts/install-deps --bench
-	@scripts/fetch-etcd
-	@bench/page
+soak: build ## Run the long tests (minutes, gigabytes); or a cluster under load and faults, with plots: make soak [HOURS=n]
+	@RAFTKV_SOAK_HOURS=$(HOURS) scripts/soak $(if $(HOURS),test_hours.py)
 
-lint: ## Run the linters on the files added after commit 6c7ff7c: make lint [FILES=paths]
-	@scripts/install-deps --lint
-	@scripts/lint $(FILES)
+test-power: ## Cut the power under a real kernel in QEMU, and try a memory limit in a real cgroup there [CUTS=100]
+	@scripts/install-deps --power
+	@scripts/fetch-kernel
+	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-bench raftkv-powercut
+	@RAFTKV_CUTS=$(CUTS) /usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/powercut/real_kernel
 
-format: ## Format the C++ files that are new or have uncommitted changes
-	@scripts/install-deps --lint
-	@scripts/format
+test-upgrades: build ## Compile every release, and upgrade a cluster under load from each (make test-e2e takes two)
+	@scripts/install-deps --e2e
+	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_etcd_snapshots|e2e_backup_owner'
 
-tidy: ## Run clang-tidy with its slow analyzer, for advice, on old files too: make tidy [FILES=src]
-	@scripts/install-deps --lint
-	@scripts/tidy --advice $(or $(FILES),src)
+asan: ## Build and test with AddressSanitizer and UndefinedBehaviorSanitizer
+	@scripts/install-deps --e2e --ecosystem --sanitizers
+	@scripts/build asan
+	@scripts/test asan
 
-clean: ## Remove what was built (not ./data)
-	@rm -rf build/release build/fast build/conda build/arm64 build/dist build/packages build/image build/tmp build/debug build/dev build/asan build/tsan build/fuzz build/mutations build/e2e-logs build/mypy build/results
+tsan: ## Build and test with ThreadSanitizer
+	@scripts/install-deps --e2e --ecosystem --sanitizers
+	@scripts/build tsan
+	@scripts/test tsan
 
-help: ## This list
-	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 17
+##@ Tests on other platforms, and with other software
+.PHONY: test-distros test-debian13 test-dist test-conda test-arm64 test-packaging test-docker test-helm test-kubernetes test-etcd
+
+test-distros: ## As root: try make run, make test and the packages on a fresh Debian 12 and 13 (hours)
+	@scripts/install-deps --distros
+	@tests/distros/run
+
+test-debian13: ## As root: try only make run and make test, on a fresh Debian 13
+	@scripts/install-deps --distros
+	@RAFTKV_RELEASES=trixie tests/distros/run run test
+
+test-dist: dist ## Use the archive of make dist in a root that has only glibc 2.28 and a shell; needs bubblewrap
+	@scripts/conda-env --shell
+	@cd tests/e2e && ../../build/conda-clients/bin/python3 -B -m pytest -q platforms/test_dist.py
+
+test-conda test-arm64: export RAFTKV_LIBRARIES = system
+test-conda: ## On Debian: make test with conda-forge's libraries; then that build and Debian's share directories and a cluster
+	@RAFTKV_LIBRARIES=conda scripts/test-tiers test
+	@scripts/install-deps --test
+	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-check
+	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q platforms/test_other_builds.py -k conda
+	@cd tests/e2e && RAFTKV_WRITER="$(CURDIR)/build/conda/bin/raftkvd" /usr/bin/python3 -B -m pytest -q salvage/test_salvage_sweep.py -k node
+
+test-arm64: arm64 ## Under qemu-user: the store's tests, crashes, and directories and a cluster shared with x86-64
+	@scripts/build arm64 common_test store_test store_threads_test
+	@scripts/test arm64 -L '^(common|store|store_threads)_test$$'
+	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-check
+	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q platforms/test_other_builds.py -k arm64
+
+test-packaging: ## Try make install as an ordinary user from a clone and from an archive, the packages, and loading the image
+	@scripts/install-deps --packaging
+	@scripts/build release packaged
+	@cd tests/e2e && /usr/bin/python3 -B -m pytest -q packaging
+
+test-docker: $(if $(IMAGE),,image) ## Run the image and compose.yaml on real Docker, in QEMU [BUILD=release] [IMAGE=archive]
+	@scripts/install-deps --docker
+	@scripts/fetch-kernel
+	@/usr/bin/python3 -B -m pytest -q -s tests/docker
+
+test-helm: ## As root: install the Helm chart into a real API server, and run its pods through scaling, losses and upgrades
+	@scripts/install-deps --helm
+	@tests/helm/install-tools
+	@scripts/build release raftkvd raftkvctl
+	@tests/helm/run
+
+test-kubernetes: ## Inspect and repair a cluster under a real API server, and compare decoded objects with kubectl's
+	@scripts/install-deps --kubernetes
+	@tests/helm/install-tools
+	@scripts/build release raftkvd raftkvctl raftkv-dump
+	@/usr/bin/python3 -B -m pytest -q tests/kubernetes
+
+test-etcd: ## Build etcd's own end-to-end tests from Debian's packages, and run them against raftkv [ONLY=regex]
+	@scripts/install-deps --etcd-suite
+	@scripts/build release raftkvd
+	@tests/etcd_suite/run "$$ONLY"

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Packs the build `conda` with its libraries and their licences, as an archive that runs wherever it is unpacked.
 
-usage: packaging/dist.py DIRECTORY     (make dist runs it)
+usage: packaging/dist.py DIRECTORY               writes the archive there (make dist)
+       packaging/dist.py --unpacked DIRECTORY    writes its files into a new directory (make install)
 """
 
 import hashlib
@@ -130,6 +131,19 @@ def components_of(uses: dict[str, set[pathlib.Path]]) -> list[sbom.Component]:
     return components
 
 
+def assemble(root: pathlib.Path) -> None:
+    os.environ.pop("DESTDIR", None)
+    tool("cmake", "--install", BUILD, "--prefix", root, "--strip")
+    compiled_in = sbom.compiled_into(BUILD, sbom.elf_files_in(root / "lib/raftkv"))
+    bundled = bundle(root / "lib/raftkv")
+    header_only = [package for package in installed_packages().values() if package["name"] in HEADER_PACKAGES]
+    copy_licences(packages_of(bundled) + header_only, root / "share/licenses")
+    uses = {**compiled_in, "shared": {file for file in bundled if ".so" in file.suffixes}, "file": bundled}
+    sbom.write(root, "raftkv", BUILD, components_of(uses))
+    shutil.copy(REPO / "LICENSE", root)
+    shutil.copy(REPO / "src/decode/NOTICE", root)
+
+
 def owned_by_root(member: tarfile.TarInfo) -> tarfile.TarInfo:
     member.uid = member.gid = 0
     member.uname = member.gname = "root"
@@ -142,18 +156,9 @@ def main(directory: pathlib.Path) -> None:
     name = f"raftkv-{version}-linux-amd64"
     archive = directory / f"{name}.tar.gz"
     directory.mkdir(parents=True, exist_ok=True)
-    os.environ.pop("DESTDIR", None)
     with tempfile.TemporaryDirectory(dir=directory) as scratch:
         root = pathlib.Path(scratch, name).resolve()
-        tool("cmake", "--install", BUILD, "--prefix", root, "--strip")
-        compiled_in = sbom.compiled_into(BUILD, sbom.elf_files_in(root / "lib/raftkv"))
-        bundled = bundle(root / "lib/raftkv")
-        header_only = [package for package in installed_packages().values() if package["name"] in HEADER_PACKAGES]
-        copy_licences(packages_of(bundled) + header_only, root / "share/licenses")
-        uses = {**compiled_in, "shared": {file for file in bundled if ".so" in file.suffixes}, "file": bundled}
-        sbom.write(root, "raftkv", BUILD, components_of(uses))
-        shutil.copy(REPO / "LICENSE", root)
-        shutil.copy(REPO / "src/decode/NOTICE", root)
+        assemble(root)
         with tarfile.open(f"{scratch}/archive", "w:gz", compresslevel=6) as tar:
             tar.add(root, name, filter=owned_by_root)
         os.replace(f"{scratch}/archive", archive)
@@ -162,6 +167,9 @@ def main(directory: pathlib.Path) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
+    if len(sys.argv) == 3 and sys.argv[1] == "--unpacked":
+        assemble(pathlib.Path(sys.argv[2]).resolve())
+    elif len(sys.argv) == 2 and not sys.argv[1].startswith("-"):
+        main(pathlib.Path(sys.argv[1]))
+    else:
         sys.exit(__doc__)
-    main(pathlib.Path(sys.argv[1]))

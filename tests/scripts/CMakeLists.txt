@@ -2,6 +2,7 @@
 raftkv_pytest(scripts_lint test_lint.py 600)
 raftkv_pytest(scripts_make_test test_make_test.py 600)
 raftkv_pytest(scripts_libraries test_libraries.py 600)
+raftkv_pytest(scripts_makefile test_makefile.py 60)
 raftkv_pytest(scripts_release_check test_release_check.py 600)
 raftkv_pytest(scripts_bounds test_bounds.py 600)
 set_property(TEST scripts_lint scripts_make_test scripts_release_check scripts_bounds APPEND PROPERTY LABELS slow)

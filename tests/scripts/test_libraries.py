@@ -8,6 +8,8 @@ import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 DEBIAN = {"dpkg-query": "", "apt-get": "echo $* >>apt-calls", "id": "echo 0", "getconf": "echo glibc 2.36", "grep": ""}
+UBUNTU = {**DEBIAN, "grep": "exit 1"}
+ARM64 = {"uname": "echo aarch64"}
 LACKING = [
     ({}, "no apt-get"),
     ({**DEBIAN, "getconf": "echo glibc 2.35"}, "too old"),
@@ -26,7 +28,8 @@ def install(tmp_path):
         (tmp_path / "bin" / name).symlink_to(shutil.which(name))
 
     def run(commands, argument="--test", **environment):
-        for name, text in {**commands, "../scripts/conda-env": "echo made the environment"}.items():
+        commands = {"uname": "echo x86_64", **commands, "../scripts/conda-env": "echo made the environment"}
+        for name, text in commands.items():
             (tmp_path / "bin" / name).write_text(f"#!/bin/sh\n{text}\n")
             (tmp_path / "bin" / name).chmod(0o755)
         return subprocess.run([tmp_path / "scripts/install-deps", argument], capture_output=True, text=True,
@@ -36,7 +39,7 @@ def install(tmp_path):
 
 
 @pytest.mark.parametrize("installer", ["micromamba", "mamba", "conda"])
-@pytest.mark.parametrize("system, reason", [*LACKING, ({**DEBIAN, "grep": "exit 1"}, "only Debian's")])
+@pytest.mark.parametrize("system, reason", [*LACKING, (UBUNTU, "only Debian's")])
 def test_it_falls_back_and_stays_there(install, tmp_path, system, reason, installer):
     done = install({**system, installer: ""})
     assert done.returncode == 0 and reason in done.stdout and "made the environment" in done.stdout
@@ -62,3 +65,32 @@ def test_debian_takes_its_own_packages_unless_told_otherwise(install, tmp_path):
 def test_it_does_not_fall_back_where_that_would_not_help(install, argument, choice, advice):
     done = install({"conda": ""}, argument, RAFTKV_LIBRARIES=choice)
     assert done.returncode != 0 and advice in done.stderr and not done.stdout
+
+
+@pytest.mark.parametrize("installer", [{}, {"conda": ""}])
+@pytest.mark.parametrize("system, reason", LACKING)
+def test_arm64_is_not_sent_to_conda(install, system, reason, installer):
+    done = install({**system, **ARM64, **installer})
+    message, = done.stderr.splitlines()
+    assert done.returncode == 1 and not done.stdout and reason in message and "Install micromamba" not in message
+    assert ("as root" if reason == "not root" else "use Debian 12 or 13") in message
+
+
+@pytest.mark.parametrize("system, advice", [(UBUNTU, "RAFTKV_LIBRARIES=conda"),
+                                            ({**UBUNTU, **ARM64, "conda": ""}, "use Debian 12 or 13")])
+def test_the_first_message_says_that_other_packages_are_untested(install, tmp_path, system, advice):
+    first = install(system).stdout.splitlines()[0]
+    assert "only Debian's are tested" in first and advice in first
+    assert "librocksdb-dev" in (tmp_path / "apt-calls").read_text()
+    assert "tested" not in install(DEBIAN).stdout
+
+
+def test_make_install_takes_conda_without_debian_and_installs_no_package(install, tmp_path):
+    done = install(DEBIAN, "--check")
+    assert done.returncode == 1 and "apt-get install" in done.stderr and "RAFTKV_LIBRARIES=conda" in done.stderr
+    assert not (tmp_path / "apt-calls").exists()
+    for name in ("dpkg-query", "apt-get"):
+        (tmp_path / "bin" / name).unlink()
+    done = install({}, "--check")
+    assert done.returncode == 0 and "install micromamba" in done.stdout
+    assert "made the environment" in install({"conda": ""}, "--check").stdout

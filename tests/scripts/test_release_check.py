@@ -10,8 +10,8 @@ import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MAKEFILE = (ROOT / "Makefile").read_text()
-TARGETS = ["test-perf", "test-fast", "test-mutations", "sim", "fuzz", "test-power", "test-upgrades", "test-dist",
-           "test-kubernetes", "test-helm", "test-docker", "test-etcd"]
+TARGETS = ["test-perf", "test-fast", "test-mutations", "sim", "fuzz", "test-power", "soak", "test-upgrades",
+           "test-debian13", "test-arm64", "test-dist", "test-kubernetes", "test-helm", "test-docker", "test-etcd"]
 
 
 class Project:
@@ -76,7 +76,7 @@ def test_it_goes_on_after_a_failure_and_repeats_only_that(project: Project) -> N
     project.fake("sim", "")
     assert project.check("STATUS=1") == (False, [])
     assert project.check() == (True, ["sim"])
-    assert project.output.endswith(f"12 passed, 0 failed, 0 not run on {commit}\n")
+    assert project.output.endswith(f"15 passed, 0 failed, 0 not run on {commit}\n")
 
 
 def test_chosen_steps_run_whole_and_in_order(project: Project) -> None:
@@ -85,6 +85,12 @@ def test_chosen_steps_run_whole_and_in_order(project: Project) -> None:
     assert project.rows["fuzz"] == ("not run", "-", "not chosen")
     assert project.check("STEPS=sim", "AGAIN=1") == (True, ["sim"])
     assert project.check("STEPS=fuzz fuz") == (False, []) and "no step 'fuz'" in project.output
+
+
+def test_the_soak_and_the_power_cuts_have_their_own_lengths(project: Project) -> None:
+    project.fake("soak", '[ "$HOURS" = 2 ]')
+    project.fake("test-power", '[ "$CUTS" = 1000 ]')
+    assert project.check("STEPS=power soak", "HOURS=0", "CUTS=1") == (True, ["test-power", "soak"])
 
 
 @pytest.mark.parametrize("name, note", [("INT", "interrupted"), ("KILL", "has not finished")])

@@ -75,9 +75,11 @@ class Installation:
             process.wait(90)
 
     def check_cluster_page_and_dump(self):
-        port = ports.free_ports(9)
-        with self.local_cluster(f"raftkv-local --port {port}") as said:
-            assert run(*self.type(re.search(r"try: +(.*)", said())[1])) == "OK\n"
+        port = ports.free_ports(10)
+        behind_proxy = f"env http_proxy=http://127.0.0.1:{port + 9}"  # where nothing listens
+        with self.local_cluster(f"{behind_proxy} raftkv-local --port {port}") as said:
+            assert "export no_proxy=127.0.0.1" in said()
+            assert run(*self.type(f"{behind_proxy} " + re.search(r"try: +(.*)", said())[1])) == "OK\n"
             for path, content in (("/", b"<title>raftkv"), ("/v1/kv/greeting", b"hello")):
                 browser = urllib.request.build_opener(urllib.request.ProxyHandler({}))
                 assert content in browser.open(f"http://127.0.0.1:{port + 6}{path}", timeout=30).read()

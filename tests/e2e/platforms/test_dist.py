@@ -1,4 +1,4 @@
-"""The archive of make dist, in a root that has only glibc 2.28 and basic commands. make test-dist runs it."""
+"""The build with conda-forge's libraries, in a root that has only glibc 2.28 and a shell. make test-dist runs it."""
 
 import json
 import os
@@ -17,7 +17,7 @@ from harness.s3_mock import S3Mock
 from harness.wait import wait_until
 
 sys.path.append(str(REPO / "tests/e2e/packaging"))
-from installation import Installation, run  # noqa: E402
+from installation import Installation, files_in, run  # noqa: E402
 
 DIST = REPO / "build/dist"
 SHELL = REPO / "build/conda-shell"
@@ -36,6 +36,10 @@ def unpacked(tmp_path_factory):
 
 @pytest.fixture
 def installed(unpacked, tmp_path):
+    return in_bare_root(unpacked, tmp_path)
+
+
+def in_bare_root(unpacked, tmp_path):
     assert shutil.which("bwrap"), "install bubblewrap"
     (tmp_path / "etc").mkdir()
     # The commands have their own libraries in /shell/lib, where our programs don't look.
@@ -75,6 +79,23 @@ def test_its_sbom_names_every_library_that_has_a_licence(unpacked):
 
 def test_a_cluster_its_page_and_the_dump_tool(installed):
     installed.check_cluster_page_and_dump()
+
+
+def test_make_install_brings_the_libraries_and_uninstall_removes_them(tmp_path):
+    prefix, work = tmp_path / "Ann's programs", tmp_path / "work"
+    work.mkdir()
+    (prefix / "bin").mkdir(parents=True, mode=0o700)
+    (prefix / "bin/other").touch()
+    make = ["make", "-C", REPO, f"PREFIX={prefix}", "RAFTKV_LIBRARIES=conda"]
+    run(*make, "install")
+    assert sorted(os.listdir(prefix)) == ["bin", "lib", "share"] and (prefix / "bin").stat().st_mode & 0o777 == 0o700
+    assert {"LICENSE", "licenses", "sbom.cdx.json"} <= set(os.listdir(prefix / "share/doc/raftkv-server"))
+    installed = in_bare_root(prefix, work)
+    with installed.local_cluster(f"raftkv-local --data-dir running --port {ports.free_ports(9)}"):
+        run(*make, "install")
+    installed.check_cluster_page_and_dump()
+    run(*make, "uninstall")
+    assert files_in(prefix) == {"bin/other"} and not (prefix / "lib/raftkv").exists()
 
 
 def test_torture(installed):

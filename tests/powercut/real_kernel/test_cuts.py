@@ -8,8 +8,10 @@ import subprocess
 import pytest
 from tool import powercut, run
 
+CUTS = int(os.environ.get("RAFTKV_CUTS") or 100)
 
-@pytest.mark.parametrize("fs, scenarios, cuts", [("ext4", "all", 100), ("xfs", "recovery", 20),
+
+@pytest.mark.parametrize("fs, scenarios, cuts", [("ext4", "all", CUTS), ("xfs", "recovery", 20),
                                                  ("btrfs", "first-start", 20)])
 def test_every_acknowledged_write_survives(fs, scenarios, cuts):
     code, said = powercut("--fs", fs, "--scenarios", scenarios, "--cuts", cuts, "--jobs", min(os.cpu_count(), 4))
