@@ -99,7 +99,7 @@ def comparison(results, stage, other="etcd", brief=False):
         rows.append([title] +
                     [(spread_cell if brief else rate_cell)(results, stage, work, system)
                      for system in ("raftkv", other)] +
-                    [f"**{number(results.ratio(stage, work, other=other), 2)}**"] +
+                    [number(results.ratio(stage, work, other=other), 2)] +
                     [latency_cell(results, stage, work, system) for system in ("raftkv", other)] +
                     [number(results.median(stage, work, system, "others_cpu_us_per_op"), 0)
                      for system in ("raftkv", other)] +
@@ -199,7 +199,7 @@ def same_load_table(results):
         for field in ("others_cpu_us_per_op", "busiest_cpu_us_per_op"):
             ours, theirs = (results.median(SAME_LOAD, work, system, field)
                             for system in ("raftkv", "etcd"))
-            row += [number(ours), number(theirs), f"**{number(theirs / ours if ours else None, 2)}**"]
+            row += [number(ours), number(theirs), number(theirs / ours if ours else None, 2)]
         rows.append(row + [latency_cell(results, SAME_LOAD, work, system)
                            for system in ("raftkv", "etcd")])
     return table(["test", "puts per second", "raftkv, all nodes (us a put)", "etcd", "ratio",

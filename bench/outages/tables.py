@@ -100,4 +100,4 @@ def plot(results: Results, systems: list[str]) -> str:
             notes = [", ".join(f"{TABLES['Clients of the sound members'][count]}: {figures[count]}"
                                for count in ("errors", "lost_leases") if figures[count]) for figures in both]
             rows.append((SITUATIONS[name].title, [figures["pause"] for figures in both], notes))
-    return svg.noted_bars("Longest pause of writes at the sound members, in seconds", systems, rows)
+    return svg.noted_bars("Longest pause of writes at the healthy members, in seconds", systems, rows)

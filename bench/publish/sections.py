@@ -195,7 +195,7 @@ def availability(section: Section, record: Record) -> None:
     section.plot("availability.svg", "Pauses, errors and lost leases of raftkv and etcd in each situation",
                  outages.plot(results, SYSTEMS))
     links = {"of_tcp": "share of TCP's rate", "sick_renewal": "slowest renewal behind it, s"}
-    for heading, columns in (("for clients of the sound members", outages.TABLES["Clients of the sound members"]),
+    for heading, columns in (("for clients of the healthy members", outages.TABLES["Clients of the sound members"]),
                              ("link", links)):
         rows = []
         for name, (ours, theirs) in both.items():

@@ -90,7 +90,7 @@ def page_of(folder):
 def test_the_page_has_the_figures_and_their_origin(kept):
     page = page_of(kept)
     assert "commit 1234abcd in the build `fast`, beside etcd 3.5.99" in page
-    assert "| put_64 | 3,000 ±20% | 1,000 ±20% | **3.00** |" in page
+    assert "| put_64 | 3,000 ±20% | 1,000 ±20% | 3.00 |" in page
     assert "| kill -9 of the leader | 1.00 / 1.00 | 1.00 / 1.00 | 1.00 / never | 1 / 0 | 0 / 0 |" in page
     assert "| 0.5 Mbit/s: an entry of 1 MB | 0.50 / 0.90 | 0.10 / - |" in page
     assert "hang-syncs, etcd: a trial failed: no FUSE" in page
@@ -105,7 +105,7 @@ def test_the_page_lists_just_the_rows_where_etcd_is_ahead(kept):
         "Lists and counts", "CPU: all, in pages of 500",
         "As a store ages", "get (aged)",
         "From etcd and back", "`snapshot restore` (time with 10 values)",
-        "With a sick member", "kill -9 of the leader (errors)", "0.5 Mbit/s: an entry of 1 MB (share of TCP's rate)"]
+        "With an unhealthy member", "kill -9 of the leader (errors)", "0.5 Mbit/s: an entry of 1 MB (share of TCP's rate)"]
 
 
 def test_the_readme_gets_the_same_figures_and_keeps_the_rest(kept):
