@@ -1,11 +1,11 @@
 # Three nodes on one machine, without TLS or passwords. See docs/operate/containers.md.
 #
-#   make image && docker load -i build/image/raftkv-0.4.0.tar
+#   make image && docker load -i build/image/raftkv-0.5.0.tar
 #   docker compose up --wait
 name: raftkv
 
 x-node: &node
-  image: raftkv:0.4.0
+  image: raftkv:0.5.0
   pull_policy: never
   restart: unless-stopped
   read_only: true
