@@ -294,6 +294,12 @@ StatusOr<Latest> DecodeLatest(std::string_view bytes) {
   return latest;
 }
 
+std::set<std::string> Label::MemberUrls() const {
+  std::set<std::string> urls = peer_urls;
+  for (const std::string& url : removed_urls) urls.erase(url);
+  return urls;
+}
+
 std::set<std::string> PeerUrlsOf(const Membership& membership) {
   std::set<std::string> urls;
   for (const auto& [id, info] : membership.info)
@@ -312,6 +318,7 @@ std::string EncodeMark(const Mark& mark) {
   AppendLengthPrefixed(&body, mark.label.key_id.value_or(""));
   AppendVarint(&body, static_cast<uint64_t>(mark.label.lost_ms));
   AppendOwnership(&body, mark.label);
+  AppendTexts(&body, mark.label.removed_urls);
   return SealFile(kMarkMagic, body, /*is_compressed=*/false);
 }
 
@@ -331,6 +338,7 @@ StatusOr<Mark> DecodeMark(std::string_view bytes) {
   RAFTKV_ASSIGN_OR_RETURN(mark.label.history, DecodeClusterHistory(history));
   mark.label.key_id = key_id;
   if (!in.empty() && !ConsumeOwnership(&in, &mark.label)) return Malformed();
+  if (!in.empty() && !ConsumeTexts(&in, &mark.label.removed_urls)) return Malformed();
   // Later versions may append fields.
   return mark;
 }

@@ -102,7 +102,7 @@ struct Latest {
 // Says whose series it is. Format 1 has no label.
 struct Label {
   ClusterHistory history;
-  std::set<std::string> peer_urls;  // of all members
+  std::set<std::string> peer_urls;  // of all members, also of removed ones
   // Series that may have the same history id, but hold entries that this log never had. That
   // happens when a copy of a data directory is started.
   std::set<std::string> diverged_from;
@@ -120,7 +120,9 @@ struct Label {
   raft::Lineage lineage = {};
   uint64_t retention_ms = 0;
   bool is_accepted = false;  // an operator has accepted the rollback that began the history
+  std::set<std::string> removed_urls = {};  // those of `peer_urls` that no member has any more
 
+  std::set<std::string> MemberUrls() const;  // of the present members
   bool operator==(const Label&) const = default;
 };
 std::set<std::string> PeerUrlsOf(const Membership& membership);

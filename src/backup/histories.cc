@@ -164,7 +164,7 @@ std::string DescribeSeries(const Series& series) {
   }
   std::string text = DescribeHistory(series.label.history);
   if (!series.label.peer_urls.empty()) text += ", members";
-  for (const std::string& url : series.label.peer_urls) text += " " + url;
+  for (const std::string& url : series.label.MemberUrls()) text += " " + url;
   if (!series.copies.empty() && !series.calendar.empty()) {
     text += ", from " + FormatMoment(series.MomentOf(series.copies.front()).time_ms);
   }

@@ -199,7 +199,8 @@ StatusOr<LostBackup> FindLostBackup(Place* place, const LostCluster& lost) {
   }
   // Files of changes may be newer than what the outline says.
   RAFTKV_ASSIGN_OR_RETURN(const Series whole, ReadSeries(place, newest->name));
-  LostBackup found{{}, newest->id(), newest->label.peer_urls, std::to_string(whole.end().value())};
+  LostBackup found{
+      {}, newest->id(), newest->label.MemberUrls(), std::to_string(whole.end().value())};
   for (const Series* series : chosen) found.series.insert(series->name);
   for (const Series* series : WithRelatives(every, chosen)) {
     if (!found.series.contains(series->name) && !RanHere(*series, lost)) continue;

@@ -31,7 +31,7 @@ struct LostBackup {
   std::set<std::string> series;  // to restore from; empty if the cluster has no backup
   // These two are those of the newest series.
   HistoryId history;
-  std::set<std::string> peer_urls;
+  std::set<std::string> peer_urls;  // without those of removed members
 
   std::string version;     // changes whenever a cluster writes to these series or their relatives
   int64_t written_ms = 0;  // when that last happened, by the writer's clock

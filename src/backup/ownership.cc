@@ -95,7 +95,7 @@ std::string AddressOf(const std::string& peer_url) {
 }
 
 Site::Site(const Membership& members, NodeId self, const std::vector<std::string>& own_urls)
-    : peer_urls(PeerUrlsOf(members)) {
+    : peer_urls(PeerUrlsOf(members)), removed_urls(peer_urls) {
   for (const std::string& url : own_urls) addresses.insert(AddressOf(url));
   std::set<std::string> recorded;
   for (const NodeId id : members.All()) {
@@ -106,7 +106,7 @@ Site::Site(const Membership& members, NodeId self, const std::vector<std::string
       continue;
     }
     for (const std::string& url : info->second.peer_urls) {
-      member_urls.insert(url);
+      removed_urls.erase(url);
       recorded.insert(AddressOf(url));
       // A standby goes on with the cluster's backup when it takes over.
       const bool may_lead = members.IsVoter(id) || !info->second.site.empty();
@@ -114,7 +114,9 @@ Site::Site(const Membership& members, NodeId self, const std::vector<std::string
     }
   }
   has_moved = !recorded.empty() && !Overlap(recorded, addresses);
-  if (has_moved) peer_urls = member_urls = {own_urls.begin(), own_urls.end()};
+  if (!has_moved) return;
+  peer_urls = {own_urls.begin(), own_urls.end()};
+  removed_urls.clear();
 }
 
 std::set<std::string> OwnedBy(const Site& site, const std::vector<Series>& all) {

@@ -22,11 +22,11 @@ struct Site {
   // `own_urls` are those in the member's flags, which a copy has changed.
   Site(const Membership& members, NodeId self, const std::vector<std::string>& own_urls);
 
-  std::set<std::string> addresses;    // of the voters
-  std::set<std::string> peer_urls;    // also of removed members, which older versions recorded too
-  std::set<std::string> member_urls;  // for Label; a restore waits for these members
-  bool has_moved = false;             // the membership has none of `addresses`
-  std::set<std::string> series;       // those that the member has seen its cluster write from here
+  std::set<std::string> addresses;     // of the voters
+  std::set<std::string> peer_urls;     // for Label
+  std::set<std::string> removed_urls;  // for Label
+  bool has_moved = false;              // the membership has none of `addresses`
+  std::set<std::string> series;        // those that the member has seen its cluster write from here
 };
 
 // Returns the names of the series that belong to the cluster at `site`, in any of its histories.

@@ -141,7 +141,8 @@ Status Shipper::WriteMark(const store::AppliedRecord& applied, uint64_t clock_ms
   const ClusterHistory history = source_->history();
   if (label.history.id.none() || label.history.id == history.id) label.history = history;
   Site site = source_->site();
-  label.peer_urls = std::move(site.member_urls);
+  label.peer_urls = std::move(site.peer_urls);
+  label.removed_urls = std::move(site.removed_urls);
   label.owner = std::move(site.addresses);
   label.lineage = source_->lineage();
   label.is_accepted = label.is_accepted || source_->is_accepted();

@@ -274,9 +274,10 @@ TEST(MergePlannerTest, TheLogsDeletedEntriesAreDroppedOnceThereIsRoom) {
   EXPECT_EQ(jobs_with(19), 0u);
   ASSERT_EQ(jobs_with(20), 1u);
   planner.OnDone(store::MergeJob::kLog, Status(Code::kResourceExhausted, "no room"), facts);
-  ASSERT_EQ(jobs_with(20), 1u);
+  EXPECT_EQ(jobs_with(20), 0u) << "it would fail again";
+  ASSERT_EQ(jobs_with(21), 1u);
   planner.OnDone(store::MergeJob::kLog, size_t{0}, facts);
-  EXPECT_EQ(jobs_with(20), 0u);
+  EXPECT_EQ(jobs_with(30), 0u);
 }
 
 TEST(MergePlannerTest, WhileWritesAreStoppedOnlySettingsThatLiftTheStopAreOrdered) {

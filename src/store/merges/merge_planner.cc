@@ -104,7 +104,8 @@ void MergePlanner::OnDone(MergeJob::Lane lane, const MergeResult& result, const 
   const Code code = result.status().code();
   if (result.ok() || code == Code::kCancelled) return;
   // While writes are refused, no later tidying may come to ask for the log's space again.
-  if (lane == MergeJob::kLog && code == Code::kResourceExhausted) log_tidyings_ = 0;
+  if (lane == MergeJob::kLog && code == Code::kResourceExhausted)
+    log_retry_bytes_ = facts.free_bytes + options_.mebibyte;
   if (code != Code::kUnavailable) LogWarning("{}", result.status().message());
   const bool gives_up_tiers = code != Code::kUnavailable && lane != MergeJob::kLog;
   if (gives_up_tiers) rests_until_[MergeJob::kMain] = facts.now + minutes(10);
@@ -277,8 +278,11 @@ std::optional<MergeJob> MergePlanner::NextLogJob(const MergeFacts& facts) {
   if (is_running_[MergeJob::kLog] || facts.now < rests_until_[MergeJob::kLog]) return std::nullopt;
   MergeJob job{.lane = MergeJob::kLog};
   // RocksDB would drop deleted entries only once eight tables have gathered. Those that stay are copied.
-  if (log_tidyings_ != facts.log_tidyings && facts.measure_log() <= facts.free_bytes / 2) {
+  const bool is_wanted = log_tidyings_ != facts.log_tidyings ||
+                         (log_retry_bytes_ && facts.free_bytes >= *log_retry_bytes_);
+  if (is_wanted && facts.measure_log() <= facts.free_bytes / 2) {
     log_tidyings_ = facts.log_tidyings;
+    log_retry_bytes_.reset();
     job.kind = MergeJob::Kind::kRange;
     job.last_key = facts.log_start;
     return job;

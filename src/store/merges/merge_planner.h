@@ -93,6 +93,7 @@ class MergePlanner {
   uint64_t tier_bytes_ = 0;          // see TierPlan::level0_bytes_max
   std::vector<std::string> merged_;  // the tables of the running merge of all
   uint64_t log_tidyings_ = 0;        // as of the last merge that drops the log's deleted entries
+  std::optional<uint64_t> log_retry_bytes_;  // the free space at which a failed one is repeated
 
   // Whether there were few writes between the last two looks; the time and sequence number at the last.
   bool is_quiet_ = false;

@@ -56,7 +56,7 @@ class SeriesPrinter {
     }
     text += "  " + DescribeHistory(series.label.history);
     if (!series.label.peer_urls.empty()) text += ", members";
-    for (const std::string& url : series.label.peer_urls) text += " " + url;
+    for (const std::string& url : series.label.MemberUrls()) text += " " + url;
     text += "\n";
     for (const std::string& check : checks) text += "  " + check + "\n";
     for (const std::string& fault : survey.faults) text += "  FAULT: " + fault + "\n";
