@@ -92,5 +92,5 @@ def test_make_install_takes_conda_without_debian_and_installs_no_package(install
     for name in ("dpkg-query", "apt-get"):
         (tmp_path / "bin" / name).unlink()
     done = install({}, "--check")
-    assert done.returncode == 0 and "install micromamba" in done.stdout
+    assert done.returncode == 0 and "needs micromamba" in done.stdout
     assert "made the environment" in install({"conda": ""}, "--check").stdout

@@ -86,16 +86,20 @@ def test_make_install_brings_the_libraries_and_uninstall_removes_them(tmp_path):
     work.mkdir()
     (prefix / "bin").mkdir(parents=True, mode=0o700)
     (prefix / "bin/other").touch()
+    (prefix / "man").mkdir()
+    (prefix / "share").mkdir()
+    (prefix / "share/man").symlink_to("../man")  # as in /usr/local on some systems
     make = ["make", "-C", REPO, f"PREFIX={prefix}", "RAFTKV_LIBRARIES=conda"]
     run(*make, "install")
-    assert sorted(os.listdir(prefix)) == ["bin", "lib", "share"] and (prefix / "bin").stat().st_mode & 0o777 == 0o700
+    assert sorted(os.listdir(prefix)) == ["bin", "lib", "man", "share"]
+    assert (prefix / "bin").stat().st_mode & 0o777 == 0o700
     assert {"LICENSE", "licenses", "sbom.cdx.json"} <= set(os.listdir(prefix / "share/doc/raftkv-server"))
     installed = in_bare_root(prefix, work)
     with installed.local_cluster(f"raftkv-local --data-dir running --port {ports.free_ports(9)}"):
         run(*make, "install")
     installed.check_cluster_page_and_dump()
     run(*make, "uninstall")
-    assert files_in(prefix) == {"bin/other"} and not (prefix / "lib/raftkv").exists()
+    assert files_in(prefix) == {"bin/other", "share/man"} and not (prefix / "lib/raftkv").exists()
 
 
 def test_torture(installed):
