@@ -1,17 +1,27 @@
 #include "sim/host/threads.h"
 
 #include <algorithm>
+#include <map>
 
 #include "sim/cluster.h"
 
 namespace raftkv::sim {
 namespace {
 
-uint64_t ManifestBytes(const SimDisk& disk) {
-  uint64_t bytes = 0;
+using FileSizes = std::map<std::string, uint64_t>;
+
+FileSizes Manifests(const SimDisk& disk) {
+  FileSizes sizes;
   for (const std::string& path : disk.Files()) {
-    if (path.find("/MANIFEST-") != std::string::npos) bytes += disk.Find(path)->data.size();
+    if (path.find("/MANIFEST-") != std::string::npos) sizes[path] = disk.Find(path)->data.size();
   }
+  return sizes;
+}
+
+// A new MANIFEST counts in full, because RocksDB deletes the old one only after writing it.
+uint64_t BytesAddedToManifests(FileSizes before, const SimDisk& disk) {
+  uint64_t bytes = 0;
+  for (const auto& [path, size] : Manifests(disk)) bytes += size - before[path];
   return bytes;
 }
 
@@ -123,11 +133,12 @@ void Threads::RunRocksDb() {
   const auto before = look();
   const uint64_t free = disk.free_bytes();
   const uint64_t room = std::max<uint64_t>(free - std::min(free, engine->reserve_bytes()), 4096);
-  const uint64_t allowed_before_record = disk.bytes() + room - ManifestBytes(disk);
+  const uint64_t allowed_before_record = disk.bytes() + room;
+  const FileSizes manifests = Manifests(disk);
   disk.TakePeakBytes();
   node_.RunBackgroundWork();
   const auto after = look();
-  const uint64_t allowed = allowed_before_record + ManifestBytes(disk);
+  const uint64_t allowed = allowed_before_record + BytesAddedToManifests(manifests, disk);
   const uint64_t peak = disk.TakePeakBytes();
   if (after.first == before.first && after.second != before.second && peak > allowed) {
     throw Violation(host_->name() + ": an automatic merge has used the reserve, by " +
