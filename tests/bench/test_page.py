@@ -105,7 +105,8 @@ def test_the_page_lists_just_the_rows_where_etcd_is_ahead(kept):
         "Lists and counts", "CPU: all, in pages of 500",
         "As a store ages", "get (aged)",
         "From etcd and back", "`snapshot restore` (time with 10 values)",
-        "With an unhealthy member", "kill -9 of the leader (errors)", "0.5 Mbit/s: an entry of 1 MB (share of TCP's rate)"]
+        "With an unhealthy member", "kill -9 of the leader (errors)",
+        "0.5 Mbit/s: an entry of 1 MB (share of TCP's rate)"]
 
 
 def test_the_readme_gets_the_same_figures_and_keeps_the_rest(kept):
