@@ -406,4 +406,4 @@ def test_the_report_says_which_targets_are_met(tmp_path):
     assert verdict("sustained puts, 1,000 clients") == "met"
     assert verdict("bytes written to disk per byte put, 10 million keys") == "**missed** by 20%"
     assert verdict("longest time without an answer during sustained puts") == "**missed** by 0%"
-    assert "| 50 | 150 | **3.00** | 25 | 75 | **3.00** |" in text
+    assert "| 50 | 150 | 3.00 | 25 | 75 | 3.00 |" in text
