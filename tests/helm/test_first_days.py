@@ -14,8 +14,13 @@ def run_rendered_hook(release, name, values):
     job["metadata"]["name"] = name
     jobs = f"/apis/batch/v1/namespaces/{release.namespace}/jobs"
     release.api.must("POST", jobs, job)
-    release.wait(lambda: release.api.must("GET", f"{jobs}/{name}")["status"].get("conditions"), "the hook ends")
-    assert release.api.must("GET", f"{jobs}/{name}")["status"].get("succeeded"), release.hook_log()
+
+    def outcome():
+        # Other conditions come earlier, before the job has counted its pods.
+        conditions = release.api.must("GET", f"{jobs}/{name}")["status"].get("conditions", [])
+        return {condition["type"] for condition in conditions} & {"Complete", "Failed"}
+
+    assert release.wait(outcome, "the hook ends") == {"Complete"}, release.hook_log()
     return release.hook_log()
 
 
