@@ -56,6 +56,17 @@ def test_a_learner_refuses_with_the_code_after_which_the_client_moves_on(make_cl
                 grpc.StatusCode[code], "etcdserver: rpc not supported for learner")
 
 
+def test_a_new_voter_says_that_it_is_ready_only_when_it_serves(make_cluster):
+    cluster = make_cluster(1, heartbeat_ms=100, election_ms=1000).start()
+    for name in ("n2", "n3"):
+        node = cluster.prepare_node(name)
+        cluster.nodes[0].client.member_add(node.peer_url)
+        node.start().wait_for_log("ready to serve client requests")
+        until_ready = node.log_text().partition("ready to serve client requests")[0]
+        assert "learners=" not in until_ready.rpartition("configuration in force")[2]
+        node.client.put(b"k", b"v")
+
+
 @pytest.mark.parametrize("schemes", [("http", "https"), ("https", "http")])
 def test_one_port_serves_with_and_without_tls(make_cluster, tmp_path, schemes):
     ca, node = Authority(tmp_path / "ca"), make_cluster(1).nodes[0]
