@@ -22,9 +22,9 @@ Status MakePrivateDirectory(const std::string& path) {
 
 bool HoldsNoData(std::string_view name) {
   // What a start leaves that has waited or was cut short, and what a file system has in its root.
-  constexpr std::string_view kNames[] = {"raftkv.lock",     "first-start",   "first-start.new",
-                                         "given-id.new",    "db.bootstrap",  "lost+found",
-                                         kSelfSignedFolder, kRestoringFolder};
+  constexpr std::string_view kNames[] = {
+      "raftkv.lock", "first-start",     "first-start.new", "given-id.new",  "db.bootstrap",
+      "lost+found",  kSelfSignedFolder, kRestoringFolder,  kRestoredMarker, "restored.new"};
   return std::ranges::count(kNames, name) > 0 || IsJournalFile(name);
 }
 

@@ -265,6 +265,17 @@ def test_members_that_were_added_come_back_too(make):
     check_serves(cluster, b"v")
 
 
+@pytest.mark.parametrize("left", ["restored.new", "restored"])
+def test_a_crash_just_before_the_restored_database_is_in_place_only_delays_it(make, left):
+    cluster = make(1).start()
+    [node] = cluster.nodes
+    put(cluster, b"v")
+    lose(node)
+    node.data_dir.mkdir()
+    (node.data_dir / left).write_text("1 1 0\n")
+    check_serves(cluster.start(), b"v")
+
+
 def test_a_member_that_was_removed_is_not_waited_for(make):
     cluster = make(2).start()
     n1, n2 = cluster.nodes
