@@ -180,13 +180,13 @@ bool App::WaitUntilWorking() {
     // Scripts go on with the list of members, and expect this one's name and client URLs there. They
     // also expect a member that was added as a voter to serve them, which it does once it is promoted.
     // Both take a write, which a sick cluster may refuse, so the wait is bounded.
-    const auto is_listed = [this] {
+    const auto has_joined = [this] {
       const RaftLoop& loop = member_->raft_loop();
       if (!loop.votes() && loop.status().membership->IsMeantToVote(identity().id)) return false;
       return std::ranges::count(member_->state()->Members(), identity().id.value(),
                                 &etcdserverpb::Member::id) > 0;
     };
-    for (int pauses = 0; pauses < 100 && !is_listed(); ++pauses) {
+    for (int pauses = 0; pauses < 100 && !has_joined(); ++pauses) {
       if (WaitForStop(stop_, kPause)) return false;
     }
     return true;

@@ -282,8 +282,7 @@ Status CertsCli::Revoke(const Output& output) const {
       << "\nCopy ca.crl to every member, over the old one. It counts for new connections within "
          "two seconds, if the\nmember was started with --client-crl-file and --peer-crl-file. "
          "Connections that are open stay open:\nend them with raftkvctl disconnect --certificate "
-         "NAME, or "
-         "restart the members one by one.\n";
+         "NAME, or restart the members one by one.\n";
   return Status::Ok();
 }
 
