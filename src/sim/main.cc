@@ -13,6 +13,7 @@
 #include <CLI/CLI.hpp>
 
 #include "common/cli/parse.h"
+#include "common/formats/terminal.h"
 #include "common/mutation.h"
 #include "common/standard_streams.h"
 #include "sim/runner.h"
@@ -69,10 +70,12 @@ const char* Name(Outcome outcome) {
 }
 
 void PrintFailure(const RunResult& result, const CommandLine& line) {
+  // The message may quote a value, and large values are random bytes.
+  const std::string message = EscapeControls(result.message);
   std::printf(
       "%s: seed %llu: %s\n  after %llu steps, %.1f simulated seconds\n  plan: %s\n"
       "  commit: %s\n  replay: %s\n",
-      Name(result.outcome), static_cast<unsigned long long>(result.seed), result.message.c_str(),
+      Name(result.outcome), static_cast<unsigned long long>(result.seed), message.c_str(),
       static_cast<unsigned long long>(result.summary.steps),
       static_cast<double>(result.summary.micros) / 1e6,
       ToString(MakePlan(result.seed, line.limits)).c_str(), Commit().c_str(),
