@@ -1,5 +1,8 @@
 // Calls on an HTTP/2 connection (src/rpc/connection.h): what a client may send to a server.
+#include <nghttp2/nghttp2.h>
+
 #include <algorithm>
+#include <cstdint>
 #include <cstring>
 #include <memory>
 #include <string>
@@ -73,11 +76,27 @@ std::string Hear(std::string_view input, size_t piece) {
   return heard;
 }
 
+// Walks the frames after the preface. Each begins with 3 bytes for its size and 1 for its type.
+bool HasGoaway(std::string_view input) {
+  constexpr size_t kPrefaceBytes = 24;
+  constexpr size_t kHeaderBytes = 9;
+  const auto byte = [input](size_t at) { return size_t{static_cast<uint8_t>(input[at])}; };
+  for (size_t at = kPrefaceBytes; at + kHeaderBytes <= input.size();
+       at += kHeaderBytes + (byte(at) << 16 | byte(at + 1) << 8 | byte(at + 2))) {
+    if (byte(at + 3) == NGHTTP2_GOAWAY) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 FUZZ_TARGET(http2_calls) {
   const size_t piece = TakeByte(&input) + size_t{1};
-  Require(Hear(input, piece) == Hear(input, input.size() + 1),
+  const std::string in_pieces = Hear(input, piece);
+  const std::string at_once = Hear(input, input.size() + 1);
+  // After a client's GOAWAY, the connection ends as soon as it has no call. A later call is then
+  // heard only if it came in the same packet.
+  Require(HasGoaway(input) ? at_once.starts_with(in_pieces) : at_once == in_pieces,
           "what a client says depends on the packets");
 }
 
