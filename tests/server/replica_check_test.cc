@@ -239,6 +239,38 @@ TEST_F(ReplicaCheckTest, OneThatFindsItsOwnDataDamagedIsNamed) {
   EXPECT_EQ(raised_, std::vector<NodeId>{kSelf});
 }
 
+TEST_F(ReplicaCheckTest, OneThatIsRemovedMeanwhileIsNotNamed) {
+  const auto three = local_.replica.membership;
+  Membership two;
+  two.voters = {kSelf, kB};
+  const Member differs{.hash = 8};
+  const Member is_damaged{.failure = Status(Code::kCorruption, "checksum")};
+  const Member is_late{.applied = 49, .revision = 99};
+  EXPECT_FALSE(Step(seconds(0)));
+  for (const auto& [before, after] :
+       {std::pair(is_late, differs), {is_late, is_damaged}, {differs, differs}}) {
+    local_.replica.membership = three;
+    members_ = {{kB, is_late}, {kC, before}};
+    EXPECT_TRUE(Step(seconds(60)));
+    local_.replica.membership = std::make_shared<const Membership>(two);
+    members_ = {{kB, {}}, {kC, after}};
+    EXPECT_TRUE(Step(ReplicaCheck::kAskAgainEvery));
+    EXPECT_EQ(std::exchange(raised_, {}), std::vector<NodeId>{});
+  }
+}
+
+TEST_F(ReplicaCheckTest, OneThatIsRemovedAfterItsResponseStillOutvotesTheLeader) {
+  own_.hash = 8;
+  Late(kB);
+  Begin();
+  Membership two;
+  two.voters = {kSelf, kB};
+  local_.replica.membership = std::make_shared<const Membership>(two);
+  members_[kB] = {};
+  EXPECT_TRUE(Step(ReplicaCheck::kAskAgainEvery));
+  EXPECT_EQ(raised_, std::vector<NodeId>{kSelf});
+}
+
 TEST_F(ReplicaCheckTest, WhileOneIsUnderWayNothingElseIsPosted) {
   EXPECT_FALSE(Step(seconds(0)));
   now_ += seconds(60);

@@ -83,6 +83,7 @@ void ReplicaCheck::Ask() {
   std::erase_if(waiting_, [this](NodeId id) {
     const auto answer = member_->AskHash(id, revision_, [this] { return is_stopped_.load(); });
     // A member that takes no entries may hold another history, which is no damage.
+    if (WasRemoved(id)) return true;
     const bool is_apart =
         std::ranges::any_of(member_->status().peers, [id](const raft::PeerStatus& peer) {
           return peer.id == id && (peer.match.none() || peer.contact != raft::Contact::kHeard);
@@ -117,10 +118,16 @@ bool ReplicaCheck::TakeAnswer(NodeId id, const StatusOr<HashKvAnswer>& answer) {
   return true;
 }
 
+bool ReplicaCheck::WasRemoved(NodeId id) const {
+  return !member_->status().membership->Contains(id);
+}
+
 void ReplicaCheck::Conclude() {
   const std::set<NodeId> corrupt = CorruptMembers(answers_, self_);
   LogInfo("compared members={} revision={} corrupt={}", answers_.size(), revision_, corrupt.size());
   for (const NodeId id : corrupt) {
+    // The response of a member that was removed since has counted, but it can't have an alarm.
+    if (WasRemoved(id)) continue;
     const HashKvAnswer& answer = answers_.at(id);
     Raise(id, "its data differs from the others' at revision " + std::to_string(revision_) +
                   "; it is at revision " + std::to_string(answer.current_revision) +

@@ -55,6 +55,7 @@ class ReplicaCheck {
   void Begin();
   void Ask();
   bool TakeAnswer(NodeId id, const StatusOr<HashKvAnswer>& answer);
+  bool WasRemoved(NodeId id) const;
   void Conclude();
   void Raise(NodeId id, const std::string& why);
 
