@@ -163,11 +163,11 @@ Status Starter::SetAsideForRestore() {
 
 void Starter::CompareBackup() {
   const Standing& own = facts_.directory.standing;
-  const backup::OwnLog log{own.history,
-                           {facts_.directory.membership, own.member, own.peer_urls},
-                           own.outline,
-                           own.last.index,
-                           own.last_write.index};
+  backup::OwnLog log{own.history,
+                     {facts_.directory.membership, own.member, own.peer_urls},
+                     own.outline,
+                     own.last.index,
+                     own.last_write.index};
   const int64_t began_ms = world_->SteadyMs();
   const StatusOr<std::vector<backup::Series>> all = host_->ReadBackupEnds(own.history.cluster);
   // While a backup does not respond, a majority may come back, or another member may take over.
@@ -175,6 +175,16 @@ void Starter::CompareBackup() {
   if (!all.ok()) {
     facts_.newer_backup.emplace(all.status());
     return;
+  }
+  // The log of a member that is still catching up after it joined does not yet tell where the cluster
+  // runs. So its history's series are recognized by the peer URLs that it noted when it joined.
+  if (!facts_.directory.membership.Contains(own.member)) {
+    const backup::Site joined(Membership(), own.member, facts_.directory.known_urls);
+    const std::set<std::string> owned = backup::OwnedBy(joined, *all);
+    for (const backup::Series& series : *all) {
+      if (series.id() == own.history.id && owned.contains(series.name))
+        log.site.series.insert(series.name);
+    }
   }
   const std::optional<backup::NewerBackup> newer = backup::FindNewerBackup(log, *all);
   const auto may_have_more = [&log](const backup::Series& series) {
