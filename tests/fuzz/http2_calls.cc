@@ -76,28 +76,33 @@ std::string Hear(std::string_view input, size_t piece) {
   return heard;
 }
 
-// Walks the frames after the preface. Each begins with 3 bytes for its size and 1 for its type.
-bool HasGoaway(std::string_view input) {
+// Returns the input up to the first HEADERS frame that follows a GOAWAY, or else all of it. Each frame
+// begins with 3 bytes for its size and 1 for its type.
+std::string_view BeforeLateCalls(std::string_view input) {
   constexpr size_t kPrefaceBytes = 24;
   constexpr size_t kHeaderBytes = 9;
   const auto byte = [input](size_t at) { return size_t{static_cast<uint8_t>(input[at])}; };
+  bool has_goaway = false;
   for (size_t at = kPrefaceBytes; at + kHeaderBytes <= input.size();
        at += kHeaderBytes + (byte(at) << 16 | byte(at + 1) << 8 | byte(at + 2))) {
-    if (byte(at + 3) == NGHTTP2_GOAWAY) return true;
+    if (has_goaway && byte(at + 3) == NGHTTP2_HEADERS) return input.substr(0, at);
+    has_goaway = has_goaway || byte(at + 3) == NGHTTP2_GOAWAY;
   }
-  return false;
+  return input;
 }
 
 }  // namespace
 
 FUZZ_TARGET(http2_calls) {
   const size_t piece = TakeByte(&input) + size_t{1};
-  const std::string in_pieces = Hear(input, piece);
-  const std::string at_once = Hear(input, input.size() + 1);
+  const std::string_view timely = BeforeLateCalls(input);
+  Require(Hear(timely, piece) == Hear(timely, input.size() + 1),
+          "what a client says depends on the packets");
+  if (timely.size() == input.size()) return;
   // After a client's GOAWAY, the connection ends as soon as it has no call. A later call is then
   // heard only if it came in the same packet.
-  Require(HasGoaway(input) ? at_once.starts_with(in_pieces) : at_once == in_pieces,
-          "what a client says depends on the packets");
+  Require(Hear(input, input.size() + 1).starts_with(Hear(input, piece)),
+          "what a client says after its GOAWAY is not only cut short");
 }
 
 }  // namespace raftkv::fuzz
