@@ -67,6 +67,8 @@ class World {
   RunSummary summary;
   bool is_calm = false;       // the faults have stopped
   uint64_t crashes_left = 0;  // that a mishap may still cause within starts
+  // Counts the recoveries whose survivor lacked the entry that had added it.
+  uint64_t recoveries_from_newcomers = 0;
   sickness::Illness illness;
   Host* running = nullptr;  // the machine whose process is doing something right now
   std::function<void(Host*)> on_leader_write;  // called once, when a leader next takes a write

@@ -39,6 +39,12 @@ TEST(SimBadDaysTest, FixedSeedsPassWithOldCopies) {
   }
 }
 
+// All five members get old copies, and the three oldest elect a leader.
+TEST(SimBadDaysTest, AnOperatorJoinsCopiesOfDifferentAges) {
+  const RunSummary run = ExpectBadDayToPass(829798607, {.has_old_copies = true});
+  EXPECT_GT(run.bad_days[static_cast<size_t>(Event::kOldCopy)], 0u);
+}
+
 TEST(SimBadDaysTest, SitesAreSwitchedAndLost) {
   RunSummary all;
   for (uint64_t seed = 1; seed <= 10; ++seed)
@@ -58,6 +64,12 @@ TEST(SimBadDaysTest, SitesAreSwitchedAndLostAmidOtherFaults) {
   EXPECT_GT(all.bad_days[static_cast<size_t>(Event::kSiteSwitch)], 0u);
   EXPECT_GT(all.bad_days[static_cast<size_t>(Event::kTakeover)], 0u);
   EXPECT_GT(all.acknowledged, 0u);
+}
+
+// A member joins after a takeover, gets three entries, and is then the survivor of a recovery.
+TEST(SimBadDaysTest, ASurvivorThatHasJustJoinedCatchesUpFromTheBackup) {
+  const RunSummary run = ExpectBadDayToPass(628236885, {.is_bad_day = true, .has_sites = true});
+  EXPECT_GT(run.bad_days[static_cast<size_t>(Event::kTakeover)], 0u);
 }
 
 TEST(SimBadDaysTest, ASeedAlwaysGivesTheSameRun) {

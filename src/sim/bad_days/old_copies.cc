@@ -47,8 +47,10 @@ void OldCopies::RollBack() {
   const std::vector<Host*> all = site_.Draw(site_.size());
   const size_t count = rng_.Percent(35) ? all.size() : rng_.Between(1, all.size());
   std::vector<Volume> copies;
+  std::map<const Host*, Index> commits;  // of the copies
   for (size_t i = 0; i < count; ++i) {
     copies.push_back(all[i]->CopyVolume());
+    if (all[i]->runs()) commits[all[i]] = all[i]->node.core().commit();
     world_->RunFor(rng_.Below(500 * kMillisecond));
   }
   Work();
@@ -87,8 +89,16 @@ void OldCopies::RollBack() {
       throw Stuck(all[i]->name() + " does not start");
     ForkJudge::CheckHas(all[i], backed_up.keys, "which it had before others were rolled back");
   }
+  // Older copies may elect a leader that lacks what a newer copy knows to be committed. No side is
+  // then given up without an operator.
+  const bool have_split = std::ranges::any_of(commits, [&commits](const auto& copy) {
+    const auto is_older = [&copy](const auto& other) { return other.second < copy.second; };
+    return copy.first->runs() && copy.first->node.core().is_contradicted() &&
+           std::ranges::any_of(commits, is_older);
+  });
   const bool is_curable =
-      count <= all.size() / 2 || (restores_ && !is_on_purpose ? is_reachable : count == all.size());
+      count <= all.size() / 2 ||
+      (restores_ && !is_on_purpose ? is_reachable : count == all.size() && !have_split);
   is_curable ? RequireWhole() : Repair();
 }
 

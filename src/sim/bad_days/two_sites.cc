@@ -73,12 +73,23 @@ void TwoSites::CheckOrSetUp() {
   const bool is_same_data = root_ == leader->cluster()->root && restores == restores_;
   root_ = leader->cluster()->root;
   restores_ = restores;
-  if (!members.HasPlacements()) {
-    if (is_same_data && is_alone_) throw Violation("the members have lost their sites");
+  // A newcomer's site is in the entry that added it, so the operator must name that site again.
+  const bool must_name_again = world_->recoveries_from_newcomers != recoveries_from_newcomers_;
+  recoveries_from_newcomers_ = world_->recoveries_from_newcomers;
+  if (!members.HasPlacements() || must_name_again) {
+    if (is_same_data && is_alone_ && !must_name_again)
+      throw Violation("the members have lost their sites");
+    const auto has_sites = [this] {
+      const Host* const leading = machines_.RunningLeader();
+      if (leading == nullptr) return false;
+      const Membership& now = leading->node.core().membership();
+      return std::ranges::none_of(now.All(),
+                                  [&now](NodeId id) { return now.InfoOf(id).site.empty(); });
+    };
     // Members that have just started are not ready, so this is repeated as by raftkvctl.
-    for (int tries = 0; tries < 10 && !Leads("east"); ++tries) {
+    for (int tries = 0; tries < 10 && !(has_sites() && Leads("east")); ++tries) {
       Host* const leading = machines_.RunningLeader();
-      if (leading != nullptr && !leading->node.core().membership().HasPlacements()) SetUp(leading);
+      if (leading != nullptr && !has_sites()) SetUp(leading);
       world_->RunFor(2 * kSecond);
     }
     if (!machines_.AwaitWhole(kSitePatienceUs) || !Leads("east")) root_ = nullptr;

@@ -40,9 +40,10 @@ class TwoSites {
   Rng& rng_;
   Site& machines_;
   const bool is_alone_;
-  // These two are as of the last check.
+  // These three are as of the last check.
   const Cluster* root_ = nullptr;
   uint64_t restores_ = 0;
+  uint64_t recoveries_from_newcomers_ = 0;
 };
 
 }  // namespace raftkv::sim::bad_days

@@ -22,12 +22,12 @@ ClusterHistory WithoutRollbacks(ClusterHistory history) {
   return history;
 }
 
-bool WasOnlyVoter(const wal::RecoveredLog& log, Index index, NodeId id) {
+Membership MembershipAt(const wal::RecoveredLog& log, Index index) {
   Membership members = log.membership;
   for (const auto& config : log.configs) {
     if (config.index <= index) members = config.membership;
   }
-  return members.voters == std::set{id} && !members.IsJoint();
+  return members;
 }
 
 }  // namespace
@@ -84,7 +84,9 @@ std::unique_ptr<Cluster> HistoryJudge::Begin(const Host& host, const datadir::Di
     cluster->checker.ContinueRestored(parent.checker, branch->position.index, applied);
     return cluster;
   }
-  const bool has_left = !WasOnlyVoter(found.log, branch->position.index, identity.node);
+  const Membership former = MembershipAt(found.log, branch->position.index);
+  if (!former.Contains(identity.node)) ++world_->recoveries_from_newcomers;
+  const bool has_left = former.voters != std::set{identity.node} || former.IsJoint();
   if (has_left && identity.cluster == branch->cluster) {
     throw Violation(host.name() + " is a cluster of its own under the old cluster's id");
   }
