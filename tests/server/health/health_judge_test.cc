@@ -219,6 +219,22 @@ TEST_F(HealthJudgeTest, AMemberThatCatchesUpMayTakeLongForEachBatch) {
   EXPECT_TRUE(Of(2).is_stuck());
 }
 
+TEST_F(HealthJudgeTest, ASlowMemberDoesNotRecoverByCatchingUp) {
+  At(1).facts.commit = Index(1000);
+  Delay(2, 600ms);
+  Pass(10s);
+  ASSERT_EQ(Of(2).state, kSlow);
+  At(2).facts.installs_snapshot = true;
+  Pass(1s);
+  At(2).facts.installs_snapshot = false;
+  Pass(30s);
+  EXPECT_EQ(Of(2).state, kSlow);
+  EXPECT_EQ(At(2).changes, 1);
+  Delay(2, 0ms);
+  Pass(3s);
+  EXPECT_EQ(Of(2), Health()) << "it has not caught up yet, but its disk is well";
+}
+
 TEST_F(HealthJudgeTest, OlderVersionsAreBetterIfTheyCommitWithoutThisDisk) {
   At(2).sends_notes = At(3).sends_notes = false;
   Delay(1, kForEver);
