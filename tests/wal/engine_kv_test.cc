@@ -1,5 +1,8 @@
 // Replacing the applied state as a whole: staging, switching over, and what a crash leaves.
+#include <sys/resource.h>
+
 #include <filesystem>
+#include <fstream>
 
 #include <gtest/gtest.h>
 
@@ -251,6 +254,26 @@ TEST_F(EngineKvTest, ACheckpointHoldsWhatWasThereAndLeavesTheDatabaseAsItIs) {
   }
   EXPECT_FALSE(engine_->MakeCheckpoint(copy).ok());
   EXPECT_EQ(Get("k"), "later");
+}
+
+// Writes stop when flushes fall behind, so they must not yield to requests as merges do.
+TEST_F(EngineKvTest, FlushesKeepTheirPriority) {
+  engine_.reset();
+  store::EngineOptions as_in_a_server = TestOptions(path_);
+  as_in_a_server.has_log_writer = true;
+  engine_ = Engine::Open(as_in_a_server).value();
+  PutKv("who", "new");
+  ASSERT_TRUE(engine_->FlushKv().ok());
+  int flush_threads = 0;
+  for (const fs::directory_entry& thread : fs::directory_iterator("/proc/self/task")) {
+    std::string name;
+    std::ifstream(thread.path() / "comm") >> name;
+    if (!name.starts_with("rocksdb:high")) continue;
+    ++flush_threads;
+    const auto id = static_cast<id_t>(std::stoul(thread.path().filename()));
+    EXPECT_EQ(getpriority(PRIO_PROCESS, id), getpriority(PRIO_PROCESS, 0));
+  }
+  EXPECT_GT(flush_threads, 0);
 }
 
 }  // namespace

@@ -28,11 +28,9 @@
 namespace raftkv::store {
 namespace {
 
-// RocksDB itself offers only the lowest priority, with which a busy node would hardly flush at all.
+// RocksDB itself offers only the lowest priority, with which a busy node would hardly merge at all.
+// Flushes keep their priority, because writes stop when they fall behind.
 class LowerPriority : public rocksdb::EventListener {
-  void OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) override {
-    LowerPriorityIfInBackground();
-  }
   void OnSubcompactionBegin(const rocksdb::SubcompactionJobInfo& /*info*/) override {
     LowerPriorityIfInBackground();
   }
