@@ -176,8 +176,8 @@ void Starter::CompareBackup() {
     facts_.newer_backup.emplace(all.status());
     return;
   }
-  // The log of a member that is still catching up after it joined does not yet tell where the cluster
-  // runs. So its history's series are recognized by the peer URLs that it noted when it joined.
+  // A member that has just joined may not have its cluster's addresses in its log yet. It then
+  // recognizes that cluster's backup by the peer URLs that it saved when it joined.
   if (!facts_.directory.membership.Contains(own.member)) {
     const backup::Site joined(Membership(), own.member, facts_.directory.known_urls);
     const std::set<std::string> owned = backup::OwnedBy(joined, *all);

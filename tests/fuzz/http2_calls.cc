@@ -102,7 +102,7 @@ FUZZ_TARGET(http2_calls) {
   // After a client's GOAWAY, the connection ends as soon as it has no call. A later call is then
   // heard only if it came in the same packet.
   Require(Hear(input, input.size() + 1).starts_with(Hear(input, piece)),
-          "what a client says after its GOAWAY is not only cut short");
+          "after a GOAWAY, the packets change more than where the calls end");
 }
 
 }  // namespace raftkv::fuzz

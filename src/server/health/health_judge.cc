@@ -110,7 +110,7 @@ void HealthJudge::TrackWork(WorkDelays work) {
   if (is_catching_up_) {
     Millis& log = work.blocked_in(WorkKind::kLog);
     Millis& apply = work.blocked_in(WorkKind::kApply);
-    // A slow log may be why the member fell behind, so catching up must not pass for a recovery.
+    // A member that was already slow is not excused, or it would report that it has recovered.
     const bool was_slow = trends_[static_cast<size_t>(WorkKind::kLog)].is_slow();
     if (log < limits_.hangs_after && !was_slow) log = Millis(0);
     if (apply < limits_.catch_up_hangs_after) apply = Millis(0);

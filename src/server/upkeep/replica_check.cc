@@ -82,8 +82,8 @@ void ReplicaCheck::Ask() {
   ++asks_;
   std::erase_if(waiting_, [this](NodeId id) {
     const auto answer = member_->AskHash(id, revision_, [this] { return is_stopped_.load(); });
-    // A member that takes no entries may hold another history, which is no damage.
     if (WasRemoved(id)) return true;
+    // A member that takes no entries may hold another history, which is no damage.
     const bool is_apart =
         std::ranges::any_of(member_->status().peers, [id](const raft::PeerStatus& peer) {
           return peer.id == id && (peer.match.none() || peer.contact != raft::Contact::kHeard);
@@ -126,7 +126,7 @@ void ReplicaCheck::Conclude() {
   const std::set<NodeId> corrupt = CorruptMembers(answers_, self_);
   LogInfo("compared members={} revision={} corrupt={}", answers_.size(), revision_, corrupt.size());
   for (const NodeId id : corrupt) {
-    // The response of a member that was removed since has counted, but it can't have an alarm.
+    // A member may be removed after its response. Its vote counts, but it gets no alarm.
     if (WasRemoved(id)) continue;
     const HashKvAnswer& answer = answers_.at(id);
     Raise(id, "its data differs from the others' at revision " + std::to_string(revision_) +
