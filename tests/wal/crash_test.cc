@@ -167,7 +167,9 @@ StatusOr<LogState> StateAfterRestart(const std::string& path) {
 std::string NewestWritten(const std::string& path) {
   std::string newest;
   for (const std::string& wal : WalPaths(path)) {
-    if (fs::file_size(wal) > 0) newest = wal;
+    // RocksDB deletes older files in the background, so one may be gone by now.
+    std::error_code gone;
+    if (fs::file_size(wal, gone) > 0 && !gone) newest = wal;
   }
   return newest;
 }
