@@ -133,19 +133,21 @@ def test_disk_size_levels_off_under_overwrite(make_cluster):
     node = cluster.nodes[0]
     sizes, spans = [], []
     with Filler([node], keys=100, value_bytes=4000) as filler:  # 1.6 MB live
-        for _ in range(10):
+        # The size rises and falls with the merges, every three to seven rounds. Each half of the rounds must
+        # hold a whole cycle, or the first half would miss the usual peak.
+        for _ in range(30):
             filler.wait(1000)
             # History is kept until it is compacted: that is what bounds it, as in etcd.
             node.client.compact(node.client.range(b"x").header.revision)
             sizes.append(int(node.metric("raftkv_disk_bytes")))
             spans.append(node.metric("raftkv_raft_last_index") - first_index(node))
     print("bytes on disk:", sizes, "log spans:", spans)
-    assert_below(max(spans), 3000, "entries in the log", loose=9000)  # A log that is never cut has 10,000.
+    assert_below(max(spans), 3000, "entries in the log", loose=9000)  # A log that is never cut has 30,000.
     wait_until(lambda: node.metric("raftkv_raft_last_index") - first_index(node) < 3000, "the log is cut")
-    # 40 MB were written. What is there now is not what was written, but a multiple of what is live
+    # 120 MB were written. What is there now is not what was written, but a multiple of what is live
     # and of the memtables.
-    assert_below(max(sizes[5:]), 1.5 * max(sizes[:5]) + (4 << 20), "bytes on disk",
-                 loose=2 * max(sizes[:5]) + (16 << 20))
+    assert_below(max(sizes[15:]), 1.5 * max(sizes[:15]) + (4 << 20), "bytes on disk",
+                 loose=2 * max(sizes[:15]) + (16 << 20))
     # A crash replays little.
     node.kill()
     node.start().wait_ready()
