@@ -148,7 +148,8 @@ def test_disk_size_levels_off_under_overwrite(make_cluster):
     # and of the memtables.
     assert_below(max(sizes[15:]), 1.5 * max(sizes[:15]) + (4 << 20), "bytes on disk",
                  loose=2 * max(sizes[:15]) + (16 << 20))
-    # Steady growth only doubles the size, which that loose bound permits.
+    # With steady growth, the second half peaks at twice the first, which that loose bound permits. So there is
+    # also a fixed bound, below the 120 MB that a store would keep if it freed nothing.
     assert_below(max(sizes), 100_000_000, "most bytes on disk", loose=100_000_000)
     # A crash replays little.
     node.kill()
