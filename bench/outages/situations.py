@@ -115,8 +115,9 @@ def carry(cargo: str, megabytes: int, mbit_per_s: float | None, round_trip_s: fl
     cluster, value = trial.cluster, os.urandom(MB)
     if not mbit_per_s:  # One disk for all members would be slower than the link.
         trial.keep_in_memory(cluster.dir)
-    # With small packets, the program that delays them would limit the faster links.
-    network = trial.network(mtu=max(1500, int(1000 * mbit_per_s)) if mbit_per_s else 32000)
+    # With small packets, the program that delays them would limit the faster links. With packets of 32,000 bytes,
+    # Linux 7.3 may never grow the receive window beyond two of them.
+    network = trial.network(mtu=max(1500, int(1000 * mbit_per_s)) if mbit_per_s else 16000)
     pool = concurrent.futures.ThreadPoolExecutor(24)
 
     def put_all(node: Node) -> list[concurrent.futures.Future]:
