@@ -18,6 +18,7 @@ pytestmark = pytest.mark.raftkv_only
 
 _WITH_CONTINUOUS_BACKUP = releases.commits()[3:]  # The feature came with the fourth release.
 _WITH_HISTORY_IDS = releases.commits()[4:]
+_WITH_LINEAGE = releases.commits()[5:]
 
 
 @pytest.fixture(params=releases.commits())
@@ -33,6 +34,10 @@ def assert_serves(node, served):
     assert golden.describe_leases(client) == served["leases"]
     if served["rights"]:
         assert golden.describe_rights(node.client) == served["rights"]
+    if served.get("rules"):
+        assert golden.describe_rules(client) == served["rules"]
+        assert "quota exceeded" in error_of(client.put, b"full/k", b"v")[1]
+        assert golden.describe_placement(client) == served["placement"]
     retried = client.put(b"once", b"v", session=golden.SESSION)
     assert retried.header.revision == served["session_revision"]
     return client
@@ -101,9 +106,13 @@ def test_its_continuous_backup_goes_on_after_an_upgrade(release, make_cluster, t
     (node,) = make_cluster(1, backup_to=backup, backup_retention="876000h", **QUICK).nodes
     golden.unpack_directory(release, node.data_dir)
     golden.unpack_continuous_backup(release, "plain", backup)
-    client = log_in_root(node.start().wait_ready().client)
+    # At another peer URL, the node would count as a clone, and begin a series of its own.
+    [url] = golden.meta_of(BIN_DIR, node.data_dir)["membership"]["members"][0]["peer_urls"]
+    node.start(initial_advertise_peer_urls=url, initial_cluster=f"{node.name}={url}")
+    client = log_in_root(node.wait_ready().client)
     client.put(b"new", b"v")
     wait_backed_up(node)
+    assert len(series_in(backup)) == 1
     for flags, keys in (((), golden.describe_keys(client)), (("--to", midway["revision"]), midway["keys"])):
         assert golden.describe_keys(log_in_root(restored_node(make_cluster, backup, *flags).client)) == keys
 
@@ -116,12 +125,23 @@ def test_its_directory_and_its_continuous_backup_keep_their_history_id(release, 
     golden.unpack_continuous_backup(release, "plain", backup)
 
     def ids():
-        return {golden.history_id(BIN_DIR, node.data_dir), *(series["history"]["id"] for series in series_in(backup))}
+        return {each["history"]["id"] for each in (golden.meta_of(BIN_DIR, node.data_dir), *series_in(backup))}
 
     assert recorded and ids() == {recorded}
     wait_backed_up(node.start().wait_ready())
     assert node.stop()[0] == 0
     assert ids() == {recorded}
+
+
+@pytest.mark.parametrize("release", _WITH_LINEAGE, indirect=True)
+def test_its_directory_keeps_its_lineage(release, make_cluster):
+    recorded = golden.served_by(release)["lineage"]
+    (node,) = make_cluster(1).nodes
+    golden.unpack_directory(release, node.data_dir)
+    assert recorded and golden.meta_of(BIN_DIR, node.data_dir)["lineage"] == recorded
+    assert node.start().wait_ready().stop()[0] == 0
+    *earlier, newest = golden.meta_of(BIN_DIR, node.data_dir)["lineage"]
+    assert earlier == recorded and newest["term"] > recorded[-1]["term"]
 
 
 @pytest.mark.journey

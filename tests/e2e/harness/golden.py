@@ -10,6 +10,7 @@ from harness.backups import QUICK, moment, wait_backed_up
 from harness.client import attempt, op_delete, op_put
 from harness.cluster import Cluster
 from harness.lease import Leases
+from harness.services import Service
 
 SESSION = ("golden", 1)
 _LEASE_TTL_S = 1_000_000
@@ -41,6 +42,30 @@ def describe_rights(client):
             "stranger reads a": outcome(client.get, b"a")}
 
 
+def describe_rules(client):
+    quotas = [each.quota for each in Service(client, "raftkvpb.Rules").Quotas().quotas]
+    limits = Service(client, "raftkvpb.Activity").Limits().limits
+    return {"quotas": [[each.prefix.decode(), each.max_keys, each.max_bytes, each.warn_only] for each in quotas],
+            "limits": [[each.kind, each.name, each.requests_per_second, each.bytes_per_second] for each in limits]}
+
+
+def describe_placement(client):
+    (member,) = Service(client, "etcdserverpb.Cluster").MemberList().members
+    return {"site": member.site, "leader_priority": member.leader_priority}
+
+
+def _set_rule(client, **rule):
+    Service(client, "raftkvpb.Rules").Change(rule=rule)
+
+
+def _set_first_rules_and_place(node):
+    _set_rule(node.client, quota={"prefix": b"full/", "max_keys": 0})
+    _set_rule(node.client, client_limit={"kind": "ADDRESS", "name": "192.0.2.7", "bytes_per_second": 1000})
+    for words in (["site", "set", "east", node.name], ["prefer-leader", node.name]):
+        subprocess.run([node.cluster.binary.with_name("raftkvctl"), f"--endpoints={node.address}", *words],
+                       check=True, stdout=subprocess.DEVNULL)
+
+
 def _write_some(client, part, rng):
     """Writes keys of every shape. Returns the last revision."""
     for i in range(30):
@@ -63,6 +88,10 @@ def _fill(node, **backup_flags):
     node.client.compact(compacted, physical=True)
     if has_leases:
         node.client.put(b"leased flushed", b"v", lease=1)
+    # Quotas, limits on clients and sites came with the same release.
+    has_rules = outcome(Service(node.client, "raftkvpb.Rules").Quotas) == OK
+    if has_rules:
+        _set_first_rules_and_place(node)
     has_users = outcome(Auth(node.client).UserList) == OK
     if has_users:
         enable(node.client)
@@ -75,6 +104,9 @@ def _fill(node, **backup_flags):
         client.put(b"leased logged", b"v", lease=2)
     if has_users:
         Auth(client).UserAdd(name="logged", password="unused")
+    if has_rules:
+        _set_rule(client, quota={"prefix": b"many/", "max_keys": 1000, "max_bytes": 100_000, "warn_only": True})
+        _set_rule(client, client_limit={"kind": "USER", "name": "logged", "requests_per_second": 5})
     session_revision = client.put(b"once", b"v", session=SESSION).header.revision
     midway = {"time": moment(), "revision": session_revision, "keys": describe_keys(client)}
     revision = _write_some(client, b"logged", rng)
@@ -82,13 +114,14 @@ def _fill(node, **backup_flags):
     return {"revision": revision, "keys": describe_keys(client), "session_revision": session_revision,
             "compacted": compacted, "keys_when_compacted": describe_keys(client, compacted),
             "leases": describe_leases(client) if has_leases else [],
-            "rights": describe_rights(node.client) if has_users else None, "midway": midway}
+            "rights": describe_rights(node.client) if has_users else None, "midway": midway,
+            "rules": describe_rules(client) if has_rules else None,
+            "placement": describe_placement(client) if has_rules else None}
 
 
-def history_id(bin_dir, data_dir):
-    """Returns the id of the cluster history in a stopped node's directory."""
-    meta = subprocess.check_output([bin_dir / "raftkv-dump", "meta", data_dir, "-o", "json"])
-    return json.loads(meta)["history"]["id"]
+def meta_of(bin_dir, data_dir):
+    """Returns what raftkv-dump says of a stopped node's directory."""
+    return json.loads(subprocess.check_output([bin_dir / "raftkv-dump", "meta", data_dir, "-o", "json"]))
 
 
 def _anonymous(member):
@@ -128,7 +161,7 @@ def write(bin_dir, out):
         _pack(node.data_dir, out / "directory.tar.xz")
         _pack(cluster.dir / "backup", out / "continuous-plain.tar.xz")
         subprocess.run([bin_dir / "raftkv-dump", "export", node.data_dir, "--out", out / "export.jsonl"], check=True)
-        history = history_id(bin_dir, node.data_dir)
+        meta = meta_of(bin_dir, node.data_dir)
         # This comes last, because a backup flushes the log to tables.
         node.start().wait_ready()
         login = [f"--user=root:{ROOT_PASSWORD}"] if served["rights"] else []
@@ -138,7 +171,8 @@ def write(bin_dir, out):
     times = {"plain": served["midway"].pop("time"), "encrypted": encrypted["midway"].pop("time")}
     assert encrypted == served
     served["midway"]["times"] = times
-    served["history"] = history
+    served["history"] = meta["history"]["id"]
+    served["lineage"] = meta.get("lineage")
     (out / "served.json").write_text(json.dumps(served, indent=1) + "\n", encoding="ascii")
 
 

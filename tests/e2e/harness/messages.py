@@ -18,7 +18,8 @@ _API_FILES = ("rpc.proto", "lock.proto", "election.proto", "monitor.proto", "rev
 def _factory():
     with tempfile.NamedTemporaryFile(prefix="raftkv-e2e-") as out:
         subprocess.run(["protoc", f"--proto_path={_PROTO_DIR}", "--include_imports",
-                        f"--descriptor_set_out={out.name}", *_API_FILES, "reflection.proto", "raft.proto"],
+                        f"--descriptor_set_out={out.name}", *_API_FILES, "activity.proto", "rules.proto",
+                        "reflection.proto", "raft.proto"],
                        check=True)
         files = descriptor_pb2.FileDescriptorSet.FromString(out.read())
     pool = descriptor_pool.DescriptorPool()
