@@ -18,7 +18,8 @@ StatusOr<Target> ParseTarget(std::string_view raw) {
   std::string_view rest = mark < raw.size() ? raw.substr(mark + 1) : "";
   while (!rest.empty()) {
     const size_t amp = std::min(rest.find('&'), rest.size());
-    const std::string_view pair = rest.substr(0, amp);
+    std::string pair(rest.substr(0, amp));
+    std::ranges::replace(pair, '+', ' ');
     rest.remove_prefix(std::min(amp + 1, rest.size()));
     const size_t equals = std::min(pair.find('='), pair.size());
     const auto name = PercentDecode(pair.substr(0, equals));

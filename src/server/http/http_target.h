@@ -12,8 +12,8 @@
 
 namespace raftkv::server {
 
-// Holds the decoded path and query. The HTTP library's decoding is not used, because it replaces
-// '+' and keeps malformed escapes.
+// Holds the decoded path and query. A '+' is a space in the query, as clients' libraries write it, and
+// a plus in the path. The HTTP library's decoding is not used, because it keeps malformed escapes.
 struct Target {
   std::string path;
   std::map<std::string, std::string> query;  // a repeated parameter keeps its last value

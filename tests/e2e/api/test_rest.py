@@ -8,6 +8,7 @@ import time
 import urllib.parse
 
 import pytest
+from harness.events import EventStream
 from harness.http import call, curl, key_path
 from harness.tiers import assert_memory_below, generous
 from harness.wait import wait_until
@@ -190,6 +191,29 @@ def listing(node, **query):
     reply = curl(node, "GET", "/v1/kv?" + text)
     assert reply.status == 200, reply
     return reply.json()
+
+
+def test_a_plus_is_a_space_in_the_query_and_a_plus_in_the_path(node, prefix):
+    spaced, plussed = ([prefix + folder + name for name in (b"a b", b"a+b")] for folder in (b"my app/", b"my+app/"))
+    for key in spaced + plussed:
+        node.client.put(key, key)
+
+    def listed(query):
+        reply = curl(node, "GET", f"/v1/kv?{query}").json()
+        return [base64.b64decode(kv["key"]) for kv in reply["kvs"]], reply.get("next")
+
+    for quote in (urllib.parse.quote_plus, urllib.parse.quote):
+        for folder, keys in ((b"my app/", spaced), (b"my+app/", plussed)):
+            query = f"prefix={quote(prefix + folder)}"
+            assert listed(query)[0] == keys
+            assert listed(f"{query}&after={quote(keys[0])}")[0] == keys[1:]
+            assert listed(f"{query}&after={listed(query + '&limit=1')[1]}")[0] == keys[1:]
+        assert curl(node, "GET", f"/v1/decode?key={quote(spaced[0])}").status == 200
+    assert curl(node, "GET", key_path(prefix) + "my+app/a+b").body == plussed[1]
+    with EventStream(node, urllib.parse.urlencode({"prefix": prefix + b"my app/"})) as stream:
+        for key in (plussed[0], spaced[0]):
+            node.client.put(key, b"v")
+        assert stream.next().changes == [("put", spaced[0], b"v")]
 
 
 def test_listing_and_paging(node, prefix):
