@@ -164,9 +164,12 @@ const Method* FindMethod(const Methods& methods, std::string_view path);
 // Calls a method within this process, with a request that is already decoded. `done` gets the
 // answer, once, on one of the method's threads, and must not block. The path must be in the table.
 // `Request` and `Response` must be the method's types.
+//
+// The answer is whole, unless the caller gives `keys` and reads them too. It never goes where the
+// front end wants the answer to the call that `context` came from.
 template <typename Response, typename Request>
 void Call(const Methods& methods, std::string_view path, Request request, RequestContext context,
-          Done<Response> done) {
+          Done<Response> done, store::EncodedKeys* keys = nullptr) {
   class LocalCall final : public ServerCall {
    public:
     LocalCall(Request request, Done<Response> done)
@@ -189,6 +192,8 @@ void Call(const Methods& methods, std::string_view path, Request request, Reques
   };
   auto* call = new LocalCall(std::move(request), std::move(done));  // deletes itself in Finish
   call->context = std::move(context);
+  call->context.encoded_keys = keys;
+  call->context.unsent_answer = nullptr;
   FindMethod(methods, path)->serve(call);
 }
 

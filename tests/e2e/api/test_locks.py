@@ -6,6 +6,7 @@ import threading
 
 import grpc
 import pytest
+from harness import gateway
 from harness.client import RpcFailed, error_of
 from harness.cluster import STEADY
 from harness.lease import Leases
@@ -157,6 +158,22 @@ def test_a_waiter_whose_lease_ends_does_not_get_the_lock(client, locks, name):
 
 
 @raftkv_only  # etcd says that it was elected
+@raftkv_only
+@pytest.mark.journey
+@pytest.mark.parametrize("limit", [256 << 20, 4 << 30])
+def test_the_leader_is_named_under_a_memory_limit(make_cluster, name, limit):
+    [node] = make_cluster(1, memory_limit_bytes=limit).start().nodes
+    elections = Service(node.client, "v3electionpb.Election")
+    leader = elections.Campaign(name=name, lease=grant(node.client), value=b"small").leader
+    for value in (b"small", bytes(1_000_000)):
+        elections.Proclaim(leader=leader, value=value)
+        named = elections.Leader(name=name).kv
+        assert (named.key, named.value) == (leader.key, value)
+        assert gateway.get(node, "/v3/election/leader", {"name": gateway.b64(name)})["kv"]["value"] == gateway.b64(value)
+    elections.Resign(leader=leader)
+    fails("election: no leader", elections.Leader, name=name)
+
+
 def test_a_campaigner_whose_lease_ends_is_not_elected(client, elections, name):
     first = elections.Campaign(name=name, lease=grant(client), value=b"a").leader
     lease = grant(client)

@@ -67,15 +67,13 @@ class RangeStreamCall final : public StreamCall::Handler {
     // Clients don't repeat a stream by themselves, so only its first scan may be refused.
     context.continues_scan = has_scanned_;
     if (page_bytes == kStreamPageBytes) has_scanned_ = true;
-    if (pager_.has_pages()) {
-      context.page_bytes = page_bytes;
-      context.encoded_keys = &keys_;
-    }
-    Call<Response>(*methods_, "/etcdserverpb.KV/Range", pager_.next(), std::move(context),
-                   [this](const Status& status, Response&& response) {
-                     if (!status.ok()) return call_->Finish(status);
-                     OnPage(std::move(response));
-                   });
+    if (pager_.has_pages()) context.page_bytes = page_bytes;
+    const auto on_page = [this](const Status& status, Response&& response) {
+      if (!status.ok()) return call_->Finish(status);
+      OnPage(std::move(response));
+    };
+    Call<Response>(*methods_, "/etcdserverpb.KV/Range", pager_.next(), std::move(context), on_page,
+                   pager_.has_pages() ? &keys_ : nullptr);
   }
 
   void OnPage(Response&& page) {
