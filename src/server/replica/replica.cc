@@ -145,7 +145,9 @@ void Replica::FailWrite(store::ApplyCallback& done, Status status) {
 }
 
 void Replica::Unpark() {
-  MoveAll(&parked_writes_, &waiting_writes_);
+  // The parked writes are the older ones.
+  MoveAll(&waiting_writes_, &parked_writes_);
+  waiting_writes_.swap(parked_writes_);
   MoveAll(&parked_reads_, &waiting_reads_);
 }
 
@@ -173,7 +175,9 @@ bool Replica::MustWaitForFormerLeader(const std::string& command, Time now) cons
 }
 
 void Replica::DispatchWrites(Time now, uint64_t wall_ms) {
+  SendMissedAgain();
   RefuseOfOtherTerms();
+  ParkBehindEarlierWrites();
   if (WaitsForRound(now) || (waiting_writes_.empty() && forwarded_here_.empty())) return;
   const bool leads = core_->role() == raft::Role::kLeader;
   const std::optional<uint64_t> time_ms = leads ? Stamp(now, wall_ms) : std::nullopt;
@@ -300,7 +304,7 @@ void Replica::FailDropped(const std::vector<LogPosition>& dropped) {
   for (const LogPosition& position : dropped) {
     for (Proposed& proposed : proposed_) {
       if (proposed.position == position) {
-        FailWrite(proposed.done, {Code::kDropped, "etcdserver: leader changed"});
+        FailWrite(proposed.done, ErrDropped());
       }
     }
   }
@@ -381,7 +385,9 @@ void Replica::CarryOutApply(raft::ApplyTask task, Time now) {
       proposed_.pop_front();
     } else if (!forwarded_.empty() && entry.kind == EntryKind::kCommand) {
       auto node = forwarded_.extract(store::CommandRequestId(entry.bytes()));
-      if (!node.empty()) batch.waiters.emplace_back(i, std::move(node.mapped().done));
+      if (node.empty()) continue;
+      last_found_[node.mapped().connection] = node.mapped().number;
+      batch.waiters.emplace_back(i, std::move(node.mapped().done));
     }
   }
   SettleForwardsBefore(batch.entries.back().term, now);

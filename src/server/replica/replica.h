@@ -16,6 +16,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "common/machine/memory_budget.h"
@@ -108,6 +109,9 @@ struct ReplicaWrite {
   bool ends_at_commit = false;
   // Is set when nobody waits for the result any more. It is valid until `done` is called, or null.
   const std::atomic<bool>* client_left = nullptr;
+  // The writes of one connection enter the log in the order in which they came, or not at all.
+  // 0: its order does not matter.
+  uint64_t connection = 0;
 };
 
 // Says which of the committed entries must be applied here before a read is ready.
@@ -252,6 +256,9 @@ class Replica {
     Term sent_in;
     Term bound_to;        // the same, or none if the leader runs an older version
     std::string command;  // kept until the outcome is known, to send it again
+    uint64_t connection = 0;
+    uint64_t number = 0;     // forwards are numbered as they are sent
+    bool is_missed = false;  // this attempt can never be applied
   };
 
   // Holds writes that a follower has forwarded to this node, until they are proposed.
@@ -293,6 +300,7 @@ class Replica {
            core_->log().held_bytes() > uncommitted_share_;
   }
   void ExpireRequests(Time now);
+  static Status ErrDropped() { return {Code::kDropped, "etcdserver: leader changed"}; }
   void FailDropped(const std::vector<LogPosition>& dropped);
   void FailWrite(store::ApplyCallback& done, Status status);
 
@@ -300,7 +308,8 @@ class Replica {
   void ForwardWrites(NodeId leader);
   void ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> time_ms, Time now);
   void SettleForwardsBefore(Term term, Time now);
-  void SendAgain(uint64_t id, Forwarded forwarded);
+  void SendMissedAgain();
+  void ParkBehindEarlierWrites();
   void ExpireForwards(Time now);
 
   // In replica_reads.cc.
@@ -383,6 +392,9 @@ class Replica {
   std::deque<Proposed> proposed_;
   std::vector<LogPosition> ending_at_commit_;  // among proposed_
   std::map<uint64_t, Forwarded> forwarded_;
+  bool has_missed_forwards_ = false;
+  // For each connection, the number of its last forward that was found in the log, while older ones wait.
+  std::unordered_map<uint64_t, uint64_t> last_found_;
   Term binding_term_;  // see OnLeaderTakesBoundWrites
   Term settled_term_;  // of the last entry that was handed out to be applied
   std::vector<ReplicaRead> waiting_reads_;

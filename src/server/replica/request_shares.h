@@ -103,6 +103,7 @@ class RequestShares {
   // may be next all the same.
   bool BeginOrKeep(const Ticket& ticket, ReplicaWrite* write, Time now) {
     if (ticket.claim.kind == Claim::kOwn) return true;
+    if (ticket.claim.kind == Claim::kClient) write->connection = ticket.claim.holder.connection;
     Room& room = rooms_[ticket.claim.kind];
     const uint64_t cost = room.window.CostOf(ticket.bytes);
     room.window.OnArrival(ticket.claim.holder, cost, now);
