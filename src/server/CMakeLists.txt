@@ -89,7 +89,7 @@ raftkv_library(raftkv_server
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
     http/json_gateway.cc http/json_request.cc http/range_answer.cc http/range_pages.cc http/rest_list.cc http/web_page.cc
     http/rest_decode.cc
-    activity/journal_file.cc activity/trend_history.cc
+    activity/journal_file.cc activity/trend_history.cc activity/write_order.cc
   DEPENDS
     raftkv_jobs raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
     raftkv_decode raftkv_start raftkv_etcd raftkv_backup raftkv_places ${HTTPLIB} prometheus-cpp::core CLI11::CLI11

@@ -1,4 +1,5 @@
-// Links a client's connection to the counts that `raftkvctl clients` shows.
+// Holds what a connection's calls share: the order of its writes, and the counts that
+// `raftkvctl clients` shows.
 #pragma once
 
 #include <atomic>
@@ -11,6 +12,7 @@
 
 #include "common/shares/holder.h"
 #include "rpc/slot.h"
+#include "server/activity/write_order.h"
 
 namespace raftkv::server {
 
@@ -51,6 +53,9 @@ class ClientConnection {
   // Returns the same for the user of the last call, for work whose user is not known yet.
   Holder holder() const { return {last_key_.load(std::memory_order_relaxed), number_}; }
 
+  // Returns the place of a write that has just arrived.
+  std::shared_ptr<WritePlace> QueueWrite() const { return std::make_shared<WritePlace>(writes_); }
+
  private:
   friend class ActivityRecorder;
   static constexpr size_t kNameBytesMax = 64;
@@ -60,6 +65,7 @@ class ClientConnection {
   const std::string certificate_;
   const uint64_t key_without_user_;
   std::atomic<uint64_t> last_key_{key_without_user_};
+  const std::shared_ptr<WriteOrder> writes_ = std::make_shared<WriteOrder>();
   std::shared_ptr<rpc::Slot> slot_;
   std::once_flag is_named_;
   std::string program_;

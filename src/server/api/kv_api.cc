@@ -201,6 +201,7 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
   // A session counts every request that carries a sequence number, reads too, so such a transaction
   // goes through the log.
   if (store::IsReadOnly(request) && !context.session.present()) {
+    context.EndWrite();
     const bool serializable = store::IsSerializable(request);
     RequestPath::Reading<etcdserverpb::TxnResponse> reading;
     const auto shared = std::make_shared<const etcdserverpb::TxnRequest>(std::move(request));

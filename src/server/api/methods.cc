@@ -28,6 +28,7 @@ void StreamCall::Finish(const Status& status) {
 }
 
 void ServerCall::Finish(const Status& status, google::protobuf::Message* response) {
+  context.EndWrite();
   memory.ReleaseRequest();
   if (memory.is_refused()) return RecordAndFinish(ErrTooManyRequests(), nullptr);
   RecordAndFinish(status, response);

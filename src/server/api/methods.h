@@ -149,6 +149,8 @@ struct Method {
   // Health checks or `raftkvctl doctor` need the method, so it is admitted when memory is short.
   bool is_probe = false;
   bool is_relayed = false;  // other members may call it for a user, at the peer port
+  // The front ends give each call a place among the writes of its connection (write_order.h).
+  bool keeps_order = false;
   GatewayPaths gateway_paths = {};
   RateLimiter* limiter = nullptr;  // null: no limit on a client's rate applies to the method
 };

@@ -102,6 +102,7 @@ Method NodeApi::Unary(std::string_view path, GatewayPaths gateway_paths, unsigne
           .serve = check_and_serve,
           .is_probe = (use & kProbe) != 0,
           .is_relayed = (use & kRelayed) != 0,
+          .keeps_order = (use & kOrdered) != 0,
           .gateway_paths = std::move(gateway_paths)};
 }
 
@@ -191,20 +192,19 @@ Status NodeApi::CheckReads(std::chrono::milliseconds patience) const {
 // reads the latter from this file.
 Methods NodeApi::MakeMethods() {
   constexpr bool kStreams = true;
+  constexpr unsigned kWrite = kChange | kFrequent | kOrdered;
   return {
       Unary("/etcdserverpb.KV/Range", {"kv/range"}, kRead | kFrequent, &kv_, &KvApi::Range),
       TwoWay<etcdserverpb::RangeRequest>("/etcdserverpb.KV/RangeStream", {}, kStreams,
                                          &range_streams_, &RangeStreamApi::RangeStream),
-      Unary("/etcdserverpb.KV/Put", {"kv/put"}, kChange | kFrequent, &kv_, &KvApi::Put),
-      Unary("/etcdserverpb.KV/DeleteRange", {"kv/deleterange"}, kChange | kFrequent, &kv_,
-            &KvApi::DeleteRange),
-      Unary("/etcdserverpb.KV/Txn", {"kv/txn"}, kChange | kFrequent, &kv_, &KvApi::Txn),
+      Unary("/etcdserverpb.KV/Put", {"kv/put"}, kWrite, &kv_, &KvApi::Put),
+      Unary("/etcdserverpb.KV/DeleteRange", {"kv/deleterange"}, kWrite, &kv_, &KvApi::DeleteRange),
+      Unary("/etcdserverpb.KV/Txn", {"kv/txn"}, kWrite, &kv_, &KvApi::Txn),
       Unary("/etcdserverpb.KV/Compact", {"kv/compaction"}, kChange, &kv_, &KvApi::Compact),
 
       TwoWay<etcdserverpb::WatchCreateRequest>("/etcdserverpb.Watch/Watch", {"watch"}, kStreams,
                                                &watch_, &WatchApi::Watch),
-      Unary("/etcdserverpb.Lease/LeaseGrant", {"lease/grant"}, kChange | kFrequent, &leases_,
-            &LeaseApi::Grant),
+      Unary("/etcdserverpb.Lease/LeaseGrant", {"lease/grant"}, kWrite, &leases_, &LeaseApi::Grant),
       Unary("/etcdserverpb.Lease/LeaseRevoke", {"lease/revoke", "kv/lease/revoke"},
             kChange | kFrequent, &leases_, &LeaseApi::Revoke),
       Unary("/etcdserverpb.Lease/LeaseTimeToLive", {"lease/timetolive", "kv/lease/timetolive"},
@@ -222,8 +222,8 @@ Methods NodeApi::MakeMethods() {
       TwoWay<v3electionpb::CampaignRequest>("/v3electionpb.Election/Campaign",
                                             {"election/campaign"}, !kStreams, &elections_,
                                             &ElectionApi::Campaign),
-      Unary("/v3electionpb.Election/Proclaim", {"election/proclaim"}, kChange, &elections_,
-            &ElectionApi::Proclaim),
+      Unary("/v3electionpb.Election/Proclaim", {"election/proclaim"}, kChange | kOrdered,
+            &elections_, &ElectionApi::Proclaim),
       Unary("/v3electionpb.Election/Leader", {"election/leader"}, kRead, &elections_,
             &ElectionApi::Leader),
       TwoWay<v3electionpb::LeaderRequest>("/v3electionpb.Election/Observe", {"election/observe"},

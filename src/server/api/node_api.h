@@ -106,6 +106,7 @@ class NodeApi {
     kProbe = 4,       // see Method::is_probe
     kWhileStuck = 8,  // a stuck member serves every request of this method
     kRelayed = 16,    // see Method::is_relayed
+    kOrdered = 32,    // see Method::keeps_order
   };
 
   Methods MakeMethods();

@@ -59,6 +59,7 @@ struct RequestContext {
   uint64_t connection = 0;
   std::shared_ptr<ClientConnection> client;  // null: the member itself
   CallTrace* trace = nullptr;                // valid until the call is finished; may be null
+  std::shared_ptr<WritePlace> write_place;   // null: no later write waits for this call
   // A scan puts a token here that counts its answer's memory, and the front end drops it when the
   // answer has left. Valid until the call is finished; null if the front end limits that memory itself.
   std::shared_ptr<UnsentAnswer>* unsent_answer = nullptr;
@@ -81,6 +82,10 @@ struct RequestContext {
   // credentials. The calls that a service makes for this write inherit the flag with the context.
   bool ignored_credentials = false;
 
+  // Gives up the call's place among the writes of its connection.
+  void EndWrite() const {
+    if (write_place != nullptr) write_place->End();
+  }
   // Returns whose share of scarce things the call uses.
   Holder holder() const {
     if (client == nullptr) return {0, connection};

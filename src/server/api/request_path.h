@@ -157,8 +157,11 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
   // A lock's key that is removed late, or never, harms whoever gets the lock next.
   const Claim claim =
       context.leaves_queue ? Claim{Claim::kOwn} : Claim::ForWrite(type, context.holder());
+  // The call may be finished, and its context gone, before Write returns.
+  const std::shared_ptr<WritePlace> place = context.write_place;
   raft_loop_->Write(std::move(command), std::move(respond), claim, /*only_in=*/{},
                     /*ends_at_commit=*/false, context.client_left);
+  if (place != nullptr) place->LetNextGo();
 }
 
 template <typename Response>

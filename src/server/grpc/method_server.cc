@@ -45,20 +45,30 @@ class MethodServer::RequestCall : public Served, public ServerCall {
       stream_->Finish(rpc::kInternalCode, "more than one request");
       return;
     }
-    if (!stream_->MayBeLimited() || IsHealthCheck(*stream_->method(), message))
+    const Method& method = *stream_->method();
+    if (method.keeps_order) context.write_place = context.client->QueueWrite();
+    if (stream_->MayBeLimited() && !IsHealthCheck(method, message)) {
+      pacer_ = std::make_unique<CallPacer>(method.limiter, loop_, stream_->LimitedClient());
+      const Status status =
+          pacer_->Admit(message.size(), /*is_stream=*/false, stream_->fields().timeout);
+      if (!status.ok()) {
+        context.EndWrite();
+        return FinishStream(status, stream_);
+      }
+    } else if (!method.keeps_order || !context.write_place->waiting_since()) {
       return Serve(std::move(message));
-    pacer_ =
-        std::make_unique<CallPacer>(stream_->method()->limiter, loop_, stream_->LimitedClient());
-    const Status status =
-        pacer_->Admit(message.size(), /*is_stream=*/false, stream_->fields().timeout);
-    if (!status.ok()) return FinishStream(status, stream_);
-    const auto waiting = std::make_shared<std::string>(std::move(message));
-    stream_->CountKept(std::ssize(*waiting));
-    const auto serve = [this, waiting] {
-      stream_->CountKept(-std::ssize(*waiting));
-      if (!client_left_) Serve(std::move(*waiting));
+    }
+    waiting_request_ = std::move(message);
+    stream_->CountKept(std::ssize(waiting_request_));
+    if (pacer_ == nullptr || !pacer_->Defer([this] { AwaitEarlierWrites(); })) AwaitEarlierWrites();
+  }
+  void AwaitEarlierWrites() {
+    const auto serve = [this] {
+      stream_->CountKept(-std::ssize(waiting_request_));
+      if (client_left_) return context.EndWrite();
+      Serve(std::exchange(waiting_request_, {}));
     };
-    if (!pacer_->Defer(serve)) serve();
+    if (context.write_place == nullptr || !context.write_place->Defer(loop_, serve)) serve();
   }
   void Serve(std::string&& message) {
     request_ = message;
@@ -124,6 +134,7 @@ class MethodServer::RequestCall : public Served, public ServerCall {
 
   rpc::EventLoop::Timer deadline_;
   std::atomic<bool> client_left_{false};
+  std::string waiting_request_;              // until its client's rate and earlier writes allow it
   std::optional<std::string> kept_request_;  // for the gate's shortcut
   std::string_view request_;  // unless it is kept, valid only while Method::serve runs
   bool has_request_ = false;

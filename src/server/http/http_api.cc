@@ -56,6 +56,7 @@ StatusOr<RequestContext> ReadContext(const httplib::Request& request) {
     return it->second;
   };
   RequestContext context = CallerOf(request);
+  context.write_place = CurrentExchange().request->write_place;
   RAFTKV_ASSIGN_OR_RETURN(context.session,
                           ReadSession(field("X-Raftkv-Client"), field("X-Raftkv-Sequence")));
   return context;
@@ -190,8 +191,9 @@ Status KeyHandlers::WriteKey(const httplib::Request& request, const Target& targ
     return InvalidArgument(
         "a write with a ttl can't have a session: each try gives the key its time");
   }
+  // The request's place among the writes of its connection is for the put, and not for the grant.
   RAFTKV_ASSIGN_OR_RETURN(const etcdserverpb::LeaseGrantResponse lease,
-                          GrantLease(target, context));
+                          GrantLease(target, CallerOf(request)));
   put.set_lease(lease.id());
   Status status = write();
   if (status.ok()) {
@@ -360,6 +362,13 @@ class ApiHandler : public HttpHandler {
     if (request.method != "OPTIONS" && JsonGateway::Owns(request.target))
       return gateway_.LimiterFor(request);
     return wait > HttpWait::kQuorum ? &api_->limiter() : nullptr;
+  }
+
+  bool KeepsOrder(const HttpRequest& request) const override {
+    if (request.method != "POST" && request.method != "PUT" && request.method != "DELETE")
+      return false;
+    if (JsonGateway::Owns(request.target)) return gateway_.KeepsOrder(request);
+    return WaitsFor(request) == HttpWait::kKeys;
   }
 
   std::optional<HttpRefusal> Check(const HttpRequest& head) const override {

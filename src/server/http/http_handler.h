@@ -65,6 +65,9 @@ class HttpHandler {
     return nullptr;
   }
 
+  // Returns whether the request is a write that must keep its place among those of its connection.
+  virtual bool KeepsOrder(const HttpRequest& /*request*/) const { return false; }
+
   // Returns header lines to add to every answer to the request, even a refusal. Each ends with
   // "\r\n".
   virtual std::string HeadersFor(const HttpRequest& /*head*/) const { return ""; }

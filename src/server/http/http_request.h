@@ -44,6 +44,7 @@ struct HttpRequest {
   HttpOrigin origin;
   // Becomes true when the client has gone.
   std::shared_ptr<const std::atomic<bool>> client_left;
+  std::shared_ptr<WritePlace> write_place;  // as in RequestContext
 
   // Returns the value of the first header with this name (in lower case), or nullptr if there is
   // none.

@@ -147,6 +147,11 @@ RateLimiter* JsonGateway::LimiterFor(const HttpRequest& request) const {
   return method == nullptr ? nullptr : method->limiter;
 }
 
+bool JsonGateway::KeepsOrder(const HttpRequest& request) const {
+  const Method* const method = Find(PathOf(request));
+  return method != nullptr && method->keeps_order;
+}
+
 HttpAnswer JsonGateway::Answer(const HttpRequest& request) const {
   const auto refuse = [](int status, const char* message) {
     return JsonAnswer(status, GatewayError(HttpRefusal{status, "", message}));

@@ -30,6 +30,7 @@ class JsonGateway {
   // Begins to answer. Does not block.
   std::unique_ptr<HttpStream> Open(const HttpRequest& request, HttpStream::OnPiece on_piece) const;
   RateLimiter* LimiterFor(const HttpRequest& request) const;
+  bool KeepsOrder(const HttpRequest& request) const;
 
  private:
   // Returns the method behind a path, or null.

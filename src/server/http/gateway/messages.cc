@@ -131,6 +131,7 @@ StatusOr<RequestContext> ContextOf(const HttpRequest& request) {
   context.credentials = CredentialsOf(request);
   context.client = ConnectionOf(request);
   context.connection = request.origin.connection;
+  context.write_place = request.write_place;
   if (const std::string* timeout = request.Header("grpc-timeout")) {
     const auto duration = ParseTimeout(*timeout);
     if (!duration) return InvalidArgument("Grpc-Timeout is not a number and one of HMSmun");

@@ -50,7 +50,7 @@ void Exchange::AwaitRate() {
   if (!limiter->is_active()) return Enter();
   const Status status = pacer_->Admit(request_->target.size() + request_->body.size(),
                                       /*is_stream=*/wait_ == HttpWait::kEvents, std::nullopt);
-  if (!status.ok()) return Send(resources_->Refuse(*request_, RefusalOf(status)));
+  if (!status.ok()) return Refuse(RefusalOf(status));
   if (!pacer_->Defer([this] { Enter(); })) return Enter();
   if (!sink_->is_connection()) return;
   delays_connection_ = resources_->AddDelayed();
@@ -61,7 +61,14 @@ void Exchange::AwaitRate() {
 
 bool Exchange::is_delayed() const { return pacer_ != nullptr && pacer_->is_waiting(); }
 
+void Exchange::Refuse(const HttpRefusal& refusal) {
+  request_->write_place.reset();
+  Send(resources_->Refuse(*request_, refusal));
+}
+
 void Exchange::Enter() {
+  WritePlace* const place = request_->write_place.get();
+  if (place != nullptr && place->Defer(&resources_->loop, [this] { Enter(); })) return;
   if (std::exchange(delays_connection_, false)) resources_->RemoveDelayed();
   is_admitted_ = resources_->Admit(wait_, holder_);
   if (is_admitted_) {
@@ -184,7 +191,7 @@ void Exchange::OnDeadline() {
   const HttpLimits& limits = resources_->limits;
   if (awaits_ == Awaits::kTurn) {
     ticket_.reset();
-    Send(resources_->Refuse(*request_, resources_->handler->TooMany(wait_)));
+    Refuse(resources_->handler->TooMany(wait_));
   } else if (awaits_ == Awaits::kPiece) {
     std::string heartbeat = stream_->Heartbeat();
     if (heartbeat.empty()) return AwaitPiece();

@@ -52,6 +52,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   // Counts the answer that waits for the client, or that is being made on the reserve.
   void SetUnsent(size_t bytes);
   void AwaitRate();
+  void Refuse(const HttpRefusal& refusal);
   void Enter();
   void AskForMore();
   void AwaitTurn(HttpWait wait);

@@ -54,7 +54,10 @@ void Http2Request::OnBodyEnd() {
   if (reader_->state() == HttpRequestReader::State::kRefused) return Refuse(reader_->refusal());
   has_begun_ = true;
   loop_->CancelTimer(body_timer_);
-  resources_->loop.Post([self = shared_from_this(), request = reader_->TakeRequest()]() mutable {
+  HttpRequest whole = reader_->TakeRequest();
+  // HTTP/1 needs no places, because it reads a request only after it has answered the one before.
+  if (resources_->handler->KeepsOrder(whole)) whole.write_place = whole.origin.client->QueueWrite();
+  resources_->loop.Post([self = shared_from_this(), request = std::move(whole)]() mutable {
     self->Begin(std::move(request));
   });
   reader_.reset();
