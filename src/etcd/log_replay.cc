@@ -115,8 +115,9 @@ class TailReplay {
   // Returns whether the caller had the right to make the request, which may still have failed.
   StatusOr<bool> Run(CommandType type, const google::protobuf::MessageLite& request,
                      const store::Caller& caller) {
-    const auto command = std::make_shared<const std::string>(
+    const auto command = std::make_shared<std::string>(
         store::EncodeCommand(type, 0, {}, request.SerializeAsString(), caller));
+    store::StampCommandRules(command.get(), store::kFeatureLevel);
     if (const Status valid = store::ValidateCommand(*command); !valid.ok()) {
       return Unsure("is a request that raftkv refuses (" + valid.message() + ")");
     }

@@ -5,9 +5,11 @@
 #include <utility>
 
 #include "common/check.h"
+#include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 #include "common/membership_codec.h"
 #include "common/mutation.h"
+#include "store/mvcc/growth.h"
 #include "store/records/alarm.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
@@ -132,8 +134,9 @@ void BatchApplier::ApplyCommand(const Command& command, bool awaited, ApplyResul
   } else {
     // Wanted by the session, on every member.
     Execute(command, /*answer_wanted=*/true, result);
-    // The refused write is not recorded: the client may log in and send it again.
-    if (IsRefusedByRights(result->status)) return;
+    // A refused write is not recorded: it may come again after a login, or with other bounds.
+    if (IsRefusedByRights(result->status) || result->status.reason() == Reason::kQuotaExceeded)
+      return;
     SessionRecord record = ToSessionRecord(*result);
     if (!awaited && record.kind == AnswerKind::kTooLarge) result->response = {};
     sessions_->Store(command.session, user, applied_.time_ms, std::move(record),
@@ -219,6 +222,11 @@ void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResu
     result->status = ErrReadOnlyCopy();
     return;
   }
+  if (!command.bounds.empty()) {
+    const ReadBounds now{writer_.begin_revision(), applied_.compact_revision};
+    SetStatus(CheckGrowthBounds(writer_.view(), now, command), result);
+    if (!result->status.ok()) return;
+  }
   switch (command.type) {
     case CommandType::kPut:
       ExecutePut(command, answer_wanted, result);
@@ -262,13 +270,13 @@ void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResu
       const auto* request = ParseAllowed<etcdserverpb::LeaseRevokeRequest>(command, result);
       if (request == nullptr) break;
       auto* response = &result->response.emplace<etcdserverpb::LeaseRevokeResponse>();
-      SetStatus(lease_applier_.Revoke(request->id(), response), result);
+      SetStatus(lease_applier_.Revoke(request->id(), LeaseEndRoom::Of(command), response), result);
       break;
     }
     case CommandType::kLeaseExpire: {
       const StatusOr<LeaseExpiry> expiry = DecodeLeaseExpiry(command.body);
       RAFTKV_CHECK(expiry.ok(), expiry.status().ToString());
-      lease_applier_.Expire(*expiry);
+      lease_applier_.Expire(*expiry, LeaseEndRoom::Of(command));
       break;
     }
     case CommandType::kLeaseCheckpoint: {

@@ -27,18 +27,17 @@ Status LeaseApplier::Grant(const etcdserverpb::LeaseGrantRequest& request,
   return Status::Ok();
 }
 
-Status LeaseApplier::Revoke(int64_t id, etcdserverpb::LeaseRevokeResponse* response) {
+Status LeaseApplier::Revoke(int64_t id, LeaseEndRoom room,
+                            etcdserverpb::LeaseRevokeResponse* response) {
   const std::optional<Lease> lease = leases_->Find(id);
   if (!lease) return ErrLeaseNotFound();
-  DeleteLimits room = limits_;
   End(*lease, &room);
   response->mutable_header()->set_revision(writer_->begin_revision());
   return Status::Ok();
 }
 
-void LeaseApplier::Expire(const LeaseExpiry& expiry) {
+void LeaseApplier::Expire(const LeaseExpiry& expiry, LeaseEndRoom room) {
   if (expiry.term != applied_->position.term && !Mutated(Mutation::kExpiryAnyTerm)) return;
-  DeleteLimits room = limits_;
   for (const LeaseExpiry::One& one : expiry.leases) {
     const std::optional<Lease> lease = leases_->Find(one.id);
     if (lease && lease->granted == one.granted) End(*lease, &room);
@@ -95,7 +94,7 @@ void LeaseApplier::DeleteKeys(int64_t id, std::span<const std::string_view> keys
 }
 
 // Deletes as many keys as there is room for, and takes that off the room.
-void LeaseApplier::End(Lease lease, DeleteLimits* room) {
+void LeaseApplier::End(Lease lease, LeaseEndRoom* room) {
   bool all = true;
   std::string next_key;
   writer_->Begin();

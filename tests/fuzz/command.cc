@@ -55,13 +55,13 @@ FUZZ_TARGET(command) {
   StatusOr<store::Command> command = store::DecodeCommand(input);
   Require(command.ok() || !valid.ok(), "what can't be decoded is valid");
   if (!command.ok()) return;
-  std::string again = store::EncodeCommand(command->type, command->request_id, command->session,
-                                           command->body, command->caller);
-  store::StampCommandTime(&again, command->time_ms);
+  const std::string again = store::EncodeCommand(*command);
   const StatusOr<store::Command> copy = store::DecodeCommand(again);
   Require(copy.ok() && copy->type == command->type && copy->request_id == command->request_id &&
               copy->time_ms == command->time_ms && copy->session == command->session &&
-              copy->caller == command->caller && copy->body == command->body,
+              copy->caller == command->caller && copy->body == command->body &&
+              copy->ends_leases_whole == command->ends_leases_whole &&
+              copy->bounds == command->bounds,
           "a command changed when it was encoded");
   if (command->type != store::CommandType::kAuth || !valid.ok()) return;
   rights::Change change;

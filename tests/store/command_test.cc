@@ -75,6 +75,41 @@ TEST(Command, RefusesWhatItDoesNotKnow) {
   EXPECT_EQ(CommandRequestId("short"), 0u);
 }
 
+TEST(Command, CarriesBounds) {
+  const std::vector<GrowthBound> bounds{{"", 0, 300}, {"p/", 2, 0}};
+  const std::string payload = EncodeCommand(CommandType::kTxn, 0, {}, "B", Caller{"u", 1}, bounds);
+  EXPECT_EQ(payload.substr(18), std::string("\x0a\x01u\x01\x02\0\0\xac\x02\x02p/\x02\0B", 15));
+  EXPECT_EQ(FeatureLevelOf(payload), 12u);
+  const Command command = DecodeCommand(payload).value();
+  EXPECT_EQ(command.bounds, bounds);
+  EXPECT_EQ(command.body, "B");
+  EXPECT_EQ(EncodeCommand(command), payload);
+  for (size_t size = 0; size < payload.size() - 1; ++size) {
+    EXPECT_FALSE(DecodeCommand(payload.substr(0, size)).ok()) << size;
+  }
+  const std::vector<GrowthBound> unordered{{"p/", 0, 0}, {"p/", 0, 0}};
+  EXPECT_FALSE(DecodeCommand(EncodeCommand(CommandType::kTxn, 0, {}, "", {}, unordered)).ok());
+  EXPECT_FALSE(DecodeCommand(EncodeCommand(CommandType::kCompact, 0, {}, "", {}, bounds)).ok());
+}
+
+TEST(Command, EndsLeasesWholeOnlyIfItsLeaderStampedThat) {
+  for (const CommandType type : {CommandType::kLeaseRevoke, CommandType::kLeaseExpire}) {
+    const std::string unstamped = EncodeCommand(type, 1, {"c", 1}, "B");
+    EXPECT_FALSE(DecodeCommand(unstamped)->ends_leases_whole);
+    std::string payload = unstamped;
+    StampCommandRules(&payload, 12);
+    EXPECT_EQ(payload[18], 5);
+    EXPECT_TRUE(DecodeCommand(payload)->ends_leases_whole);
+    EXPECT_EQ(EncodeCommand(*DecodeCommand(payload)), payload);
+    StampCommandRules(&payload, 11);
+    EXPECT_EQ(payload, unstamped);
+  }
+  const std::string put = EncodeCommand(CommandType::kPut, 1, {}, "B");
+  std::string stamped = put;
+  StampCommandRules(&stamped, 12);
+  EXPECT_EQ(stamped, put);
+}
+
 TEST(Command, SessionLimits) {
   for (const SessionLimits& limits :
        {SessionLimits(), SessionLimits{0, 0}, SessionLimits{UINT64_MAX, UINT64_MAX}}) {

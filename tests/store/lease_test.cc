@@ -383,7 +383,16 @@ TEST_F(LeaseTest, ARestoreKeepsLeases) {
   EXPECT_EQ((*store)->applied().leases, 2u);
 }
 
-// A lease with more keys than one command may delete. The limits are constants, so the applier is
+TEST(LeaseEndRoom, IsWhatItWasForCommandsOfEarlierReleases) {
+  Command command;
+  EXPECT_EQ(LeaseEndRoom::Of(command).keys_max, 1'000'000u);
+  EXPECT_EQ(LeaseEndRoom::Of(command).key_bytes_max, 100'000'000u);
+  command.ends_leases_whole = true;
+  EXPECT_EQ(LeaseEndRoom::Of(command).keys_max, UINT64_MAX);
+  EXPECT_EQ(LeaseEndRoom::Of(command).key_bytes_max, UINT64_MAX);
+}
+
+// A lease with more keys than such a command may delete. The limits are constants, so the applier is
 // driven by hand here.
 class LargeLeaseTest : public LeaseTest {
  protected:
@@ -394,7 +403,7 @@ class LargeLeaseTest : public LeaseTest {
     rocksdb::WriteBatch batch;
     BatchWriter writer(node_.engine().db(), node_.engine().kv(), &no_index_, &leases,
                        applied_.revision, &batch, &slices_);
-    LeaseApplier applier(&leases, &writer, &applied_, {.keys_max = 2});
+    LeaseApplier applier(&leases, &writer, &applied_);
     change(&applier);
     applied_.revision = writer.begin_revision();
     writer.Finish();
@@ -410,6 +419,8 @@ class LargeLeaseTest : public LeaseTest {
     return ReadLeaseKeys({node_.engine().db(), node_.engine().kv()}, id, SIZE_MAX)->keys;
   }
 
+  static constexpr LeaseEndRoom kRoom{.keys_max = 2};
+
   AppliedRecord applied_;
   SlicedBatch slices_{&node_.engine()};
   LiveIndex no_index_{{}, 1000};  // it has no memory
@@ -423,7 +434,7 @@ TEST_F(LargeLeaseTest, GoesInSeveralRevisions) {
   const int64_t before = applied_.revision;
   etcdserverpb::LeaseRevokeResponse response;
   std::vector<LeaseEvent> events =
-      With([&](LeaseApplier* applier) { ASSERT_TRUE(applier->Revoke(7, &response).ok()); });
+      With([&](LeaseApplier* applier) { ASSERT_TRUE(applier->Revoke(7, kRoom, &response).ok()); });
   ASSERT_EQ(events.size(), 1u);
   EXPECT_EQ(events[0].kind, LeaseEvent::Kind::kEnding);
   EXPECT_EQ(response.header().revision(), before + 1);
@@ -435,12 +446,12 @@ TEST_F(LargeLeaseTest, GoesInSeveralRevisions) {
 
   // The room is for all leases of an expiry together.
   const LeaseExpiry expiry{applied_.position.term, {{7, Find(7).granted}, {8, Find(8).granted}}};
-  events = With([&](LeaseApplier* applier) { applier->Expire(expiry); });
+  events = With([&](LeaseApplier* applier) { applier->Expire(expiry, kRoom); });
   ASSERT_EQ(events.size(), 2u);
   EXPECT_EQ(events[0].kind, LeaseEvent::Kind::kEnding);
   EXPECT_EQ(events[1].kind, LeaseEvent::Kind::kGone) << "it has no keys";
   EXPECT_THAT(StoredKeys(7), ElementsAre("e"));
-  events = With([&](LeaseApplier* applier) { applier->Expire(expiry); });
+  events = With([&](LeaseApplier* applier) { applier->Expire(expiry, kRoom); });
   ASSERT_EQ(events.size(), 1u);
   EXPECT_EQ(events[0].kind, LeaseEvent::Kind::kGone);
   EXPECT_THAT(StoredKeys(7), IsEmpty());

@@ -113,6 +113,13 @@ Index TestNode::AppendRaw(CommandType type, std::string_view body, const Session
   return index;
 }
 
+Index TestNode::AppendEncoded(std::string command) {
+  const Index index(log_.size() + 1);
+  log_.push_back({index, Term(1), EntryKind::kCommand,
+                  std::make_shared<const std::string>(std::move(command))});
+  return index;
+}
+
 Index TestNode::AppendSessionLimits(const SessionLimits& limits) {
   return AppendRaw(CommandType::kSessionLimits, EncodeSessionLimits(limits));
 }

@@ -57,6 +57,7 @@ class TestNode {
                const SessionRef& session = {}, uint64_t time_ms = 0);
   Index AppendRaw(CommandType type, std::string_view body, const SessionRef& session = {},
                   uint64_t time_ms = 0, const std::optional<Caller>& caller = {});
+  Index AppendEncoded(std::string command);
   Index AppendSessionLimits(const SessionLimits& limits);
   Index AppendNoop();
   Index AppendConfig(const Membership& membership);

@@ -80,33 +80,10 @@ void KvApi::Write(store::CommandType type, const Request& request, const Request
   }
   if constexpr (std::is_same_v<Request, etcdserverpb::PutRequest> ||
                 std::is_same_v<Request, etcdserverpb::TxnRequest>) {
-    if (store_->rules_stamp() != 0)
-      return WriteWithinQuotas(type, request, context, std::move(done));
+    quotas_->Submit(type, request, context, std::move(done));
+  } else {
+    path_->Submit(type, request, context, std::move(done));
   }
-  path_->Submit<Response>(type, request, context, std::move(done));
-}
-
-template <typename Request, typename Response>
-void KvApi::WriteWithinQuotas(store::CommandType type, const Request& request,
-                              const RequestContext& context, Done<Response> done) {
-  const auto releasing = [this](QuotaClaim claim, Done<Response> then) -> Done<Response> {
-    if (claim.empty()) return then;
-    return [this, held = std::move(claim), finish = std::move(then)](Status status,
-                                                                     Response&& response) {
-      quotas_->Release(held);
-      finish(std::move(status), std::move(response));
-    };
-  };
-  if (std::optional<QuotaClaim> claim = quotas_->ClaimAtOnce(request)) {
-    path_->Submit<Response>(type, request, context, releasing(*std::move(claim), std::move(done)));
-    return;
-  }
-  const auto shared = std::make_shared<const Request>(request);
-  quotas_->Claim(
-      shared, context, [this, type, shared, context, releasing, done](StatusOr<QuotaClaim> claim) {
-        if (!claim.ok()) return done(claim.status(), {});
-        path_->Submit<Response>(type, *shared, context, releasing(*std::move(claim), done));
-      });
 }
 
 template <typename Request, typename Response>

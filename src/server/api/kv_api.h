@@ -43,9 +43,6 @@ class KvApi {
   template <typename Request, typename Response>
   void Write(store::CommandType type, const Request& request, const RequestContext& context,
              Done<Response> done);
-  template <typename Request, typename Response>
-  void WriteWithinQuotas(store::CommandType type, const Request& request,
-                         const RequestContext& context, Done<Response> done);
   // Calls Write, unless the request deletes too many keys. They are counted in the lanes, because
   // there may be many.
   template <typename Request, typename Response>

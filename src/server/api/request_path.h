@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -45,9 +46,11 @@ class RequestPath {
   void FillHeader(etcdserverpb::ResponseHeader* header) const;
 
   // Proposes a command for a client and answers with what applying it returned. Learners refuse.
+  // The connection's next write goes on now. With `bounds` it waits until the call is finished,
+  // because the caller may have to submit this write again.
   template <typename Response, typename Request>
   void Submit(store::CommandType type, const Request& request, const RequestContext& context,
-              Done<Response> done);
+              Done<Response> done, std::span<const store::GrowthBound> bounds = {});
 
   // Says how to carry out a read.
   template <typename Response>
@@ -73,6 +76,7 @@ class RequestPath {
                std::chrono::milliseconds timeout = {}, Holder holder = {});
 
   Health health() const { return raft_loop_->health(); }
+  uint32_t feature_level() const { return raft_loop_->feature_level(); }
   // Returns whether a call must wait with AwaitStart: for the replay of the log, or for the first
   // election if it requires a leader.
   bool IsStartingFor(const RequestContext& context) const {
@@ -116,7 +120,8 @@ class RequestPath {
 
 template <typename Response, typename Request>
 void RequestPath::Submit(store::CommandType type, const Request& request,
-                         const RequestContext& context, Done<Response> done) {
+                         const RequestContext& context, Done<Response> done,
+                         std::span<const store::GrowthBound> bounds) {
   if (Status status = CheckVoting(); !status.ok()) {
     done(std::move(status), {});
     return;
@@ -127,8 +132,8 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
   }
   // The body is the end of a command, so it can be written in place. That saves a copy of the
   // value.
-  std::string command =
-      store::EncodeCommand(type, NextRequestId(), context.session, "", ToLog(context.caller));
+  std::string command = store::EncodeCommand(type, NextRequestId(), context.session, "",
+                                             ToLog(context.caller), bounds);
   (void)request.AppendToString(&command);
   if (Status status = CheckApplicable(type, command); !status.ok()) {
     done(std::move(status), {});
@@ -158,7 +163,7 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
   const Claim claim =
       context.leaves_queue ? Claim{Claim::kOwn} : Claim::ForWrite(type, context.holder());
   // The call may be finished, and its context gone, before Write returns.
-  const std::shared_ptr<WritePlace> place = context.write_place;
+  const std::shared_ptr<WritePlace> place = bounds.empty() ? context.write_place : nullptr;
   raft_loop_->Write(std::move(command), std::move(respond), claim, /*only_in=*/{},
                     /*ends_at_commit=*/false, context.client_left);
   if (place != nullptr) place->LetNextGo();

@@ -246,6 +246,7 @@ void Replica::ProposeWrites(uint64_t time_ms) {
       if (store::FeatureLevelOf(command) > level || IsTooLargeForNow(command)) break;
       bytes += command.size();
       store::StampCommandTime(&command, time_ms);
+      store::StampCommandRules(&command, level);
       payloads.push_back(std::make_shared<const std::string>(std::move(command)));
     }
     const StatusOr<LogPosition> first = core_->Propose(payloads);

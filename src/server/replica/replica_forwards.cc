@@ -67,6 +67,7 @@ void Replica::ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> 
     }
     ids.push_back(id);
     store::StampCommandTime(&command, *time_ms);
+    store::StampCommandRules(&command, io_->feature_level());
     payloads.push_back(std::make_shared<const std::string>(std::move(command)));
   }
   if (!invalid.empty()) io_->RefuseForward(from, bound_to, invalid, ForwardRefusal::kInvalid);

@@ -28,7 +28,11 @@ uint32_t CommonFeatureLevel(const Membership* membership, const store::KvStore& 
 void MemberRecord::UpdateFeatureLevel() {
   {
     const MutexLock lock(&level_mutex_);
-    member_->SetFeatureLevel(LevelInUse(member_->status().membership.get()));
+    // A member that replays its log from the start does not know the others' versions yet. It may
+    // lead all the same, and must not end a lease by rules that they can't apply.
+    const uint32_t highest =
+        store_->Members().empty() ? store::kFeatureLevelOfWholeLeases - 1 : store::kFeatureLevel;
+    member_->SetFeatureLevel(std::min(highest, LevelInUse(member_->status().membership.get())));
   }
   if (!options_.holds_upgrades && !has_finalized_) return;
   const std::vector<etcdserverpb::Member> published = store_->Members();

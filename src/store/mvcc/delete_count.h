@@ -15,7 +15,6 @@
 
 namespace raftkv::store {
 
-// The first two also decide where the end of a large lease is split, so all members must have the same.
 struct DeleteLimits {
   uint64_t keys_max = 1'000'000;
   uint64_t key_bytes_max = 100'000'000;

@@ -1,12 +1,16 @@
 #include "store/mvcc/growth.h"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "common/check.h"
+#include "common/errors/wire_texts.h"
 #include "store/mvcc/txn.h"
 
 namespace raftkv::store {
@@ -24,6 +28,24 @@ void ListPuts(const etcdserverpb::TxnRequest& request,
   }
 }
 
+StatusOr<KeysAndBytes> ChangeByPut(MvccView* view, const ReadBounds& bounds,
+                                   const etcdserverpb::PutRequest& request) {
+  if (request.ignore_value()) return KeysAndBytes();
+  std::optional<KeyVersion> replaced;
+  RAFTKV_RETURN_IF_ERROR(view->GetWithoutValue(request.key(), bounds.revision, &replaced));
+  const KeysAndBytes put = KeysAndBytes::OfKey(request.key(), request.value().size());
+  return replaced ? put - KeysAndBytes::OfKey(request.key(), replaced->value_bytes()) : put;
+}
+
+template <typename Request>
+Status AddGrowthOfBody(MvccView* view, const ReadBounds& bounds, std::string_view body,
+                       PrefixChanges* growth) {
+  Request request;
+  RAFTKV_CHECK(request.ParseFromArray(body.data(), static_cast<int>(body.size())),
+               "a command with bounds can't be parsed");
+  return AddGrowth(view, bounds, request, growth);
+}
+
 }  // namespace
 
 // A put that keeps the value fails unless its key exists, so it never adds anything.
@@ -39,19 +61,14 @@ void AddMostGrowth(const etcdserverpb::TxnRequest& request, PrefixChanges* growt
 }
 
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::PutRequest& request,
-                 PrefixChanges* growth, PrefixChanges* gross) {
-  if (request.ignore_value()) return Status::Ok();
-  std::optional<KeyVersion> replaced;
-  RAFTKV_RETURN_IF_ERROR(view->GetWithoutValue(request.key(), bounds.revision, &replaced));
-  KeysAndBytes change = KeysAndBytes::OfKey(request.key(), request.value().size());
-  if (replaced) change += -KeysAndBytes::OfKey(request.key(), replaced->value_bytes());
-  if (growth != nullptr) growth->Add(request.key(), change);
-  if (gross != nullptr && change.bytes > 0) gross->Add(request.key(), change);
+                 PrefixChanges* growth) {
+  RAFTKV_ASSIGN_OR_RETURN(const KeysAndBytes change, ChangeByPut(view, bounds, request));
+  growth->Add(request.key(), change);
   return Status::Ok();
 }
 
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::TxnRequest& request,
-                 PrefixChanges* growth, PrefixChanges* gross) {
+                 PrefixChanges* growth) {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<const etcdserverpb::RequestOp*> taken,
                           Transaction(view, bounds, AnswerRoom::ForRead()).TakenOps(request));
   std::set<std::string_view> put_keys;
@@ -65,10 +82,6 @@ Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::T
       deletes.push_back(KeyRange::Of(deletion.key(), deletion.range_end()));
     }
   }
-  std::vector<const etcdserverpb::PutRequest*> puts;
-  if (gross != nullptr) ListPuts(request, &puts);
-  for (const etcdserverpb::PutRequest* put : puts)
-    RAFTKV_RETURN_IF_ERROR(AddGrowth(view, bounds, *put, /*growth=*/nullptr, gross));
   // Deletes may overlap. In this order, a key that is not above the last one was counted already.
   std::ranges::sort(deletes, {}, &KeyRange::key);
   std::string last;
@@ -82,6 +95,37 @@ Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::T
   };
   for (const KeyRange& range : deletes)
     RAFTKV_RETURN_IF_ERROR(view->Scan(range, bounds.revision, Values::kSkip, subtract));
+  return Status::Ok();
+}
+
+Status AddGrowthOfAllPuts(MvccView* view, const ReadBounds& bounds,
+                          const etcdserverpb::TxnRequest& request, PrefixChanges* growth) {
+  std::vector<const etcdserverpb::PutRequest*> puts;
+  ListPuts(request, &puts);
+  for (const etcdserverpb::PutRequest* put : puts) {
+    RAFTKV_ASSIGN_OR_RETURN(const KeysAndBytes change, ChangeByPut(view, bounds, *put));
+    if (change.bytes > 0) growth->Add(put->key(), change);
+  }
+  return Status::Ok();
+}
+
+Status CheckGrowthBounds(MvccView* view, const ReadBounds& bounds, const Command& command) {
+  std::vector<std::string> prefixes;
+  prefixes.reserve(command.bounds.size());
+  for (const GrowthBound& bound : command.bounds) prefixes.push_back(bound.prefix);
+  PrefixChanges growth(std::make_shared<const PrefixSet>(std::move(prefixes)));
+  const auto add = command.type == CommandType::kPut ? AddGrowthOfBody<etcdserverpb::PutRequest>
+                                                     : AddGrowthOfBody<etcdserverpb::TxnRequest>;
+  RAFTKV_RETURN_IF_ERROR(add(view, bounds, command.body, &growth));
+  for (size_t i = 0; i < command.bounds.size(); ++i) {
+    if (std::cmp_greater(growth.sums()[i].keys, command.bounds[i].keys) ||
+        std::cmp_greater(growth.sums()[i].bytes, command.bounds[i].bytes)) {
+      return {Code::kResourceExhausted,
+              std::string(TextOfReason(Reason::kQuotaExceeded)) +
+                  ": the write would have added more than it had room for",
+              Reason::kQuotaExceeded};
+    }
+  }
   return Status::Ok();
 }
 

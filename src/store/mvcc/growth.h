@@ -1,4 +1,4 @@
-// Says how a write would change the keys under some prefixes, before it is proposed.
+// Says how a write would change the keys under some prefixes, without carrying it out.
 #pragma once
 
 #include <cstdint>
@@ -8,6 +8,7 @@
 #include "store/mvcc/mvcc_view.h"
 #include "store/mvcc/prefix_set.h"
 #include "store/mvcc/range_read.h"
+#include "store/records/command.h"
 
 namespace raftkv::store {
 
@@ -16,12 +17,18 @@ void AddMostGrowth(const etcdserverpb::PutRequest& request, PrefixChanges* growt
 void AddMostGrowth(const etcdserverpb::TxnRequest& request, PrefixChanges* growth);
 
 // Adds what a request would change if it were applied to the state in `view`. Only the branches that a
-// transaction would take count, and its deletes are set against its puts. `gross` gets only what keys
-// grow by, but in all branches, because a compare may come out otherwise by the time that the request
-// is applied. It may be null.
+// transaction would take count, and its deletes are set against its puts.
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::PutRequest& request,
-                 PrefixChanges* growth, PrefixChanges* gross = nullptr);
+                 PrefixChanges* growth);
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::TxnRequest& request,
-                 PrefixChanges* growth, PrefixChanges* gross = nullptr);
+                 PrefixChanges* growth);
+
+// Adds what keys would grow by if the puts of all branches were applied, and none of the deletes.
+Status AddGrowthOfAllPuts(MvccView* view, const ReadBounds& bounds,
+                          const etcdserverpb::TxnRequest& request, PrefixChanges* growth);
+
+// Returns an error with Reason::kQuotaExceeded if a put or transaction would add more than
+// Command::bounds allows. This decides what replicas store, so AddGrowth must never count otherwise.
+Status CheckGrowthBounds(MvccView* view, const ReadBounds& bounds, const Command& command);
 
 }  // namespace raftkv::store

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstring>
+#include <utility>
 
 #include "common/check.h"
 #include "common/coding.h"
@@ -16,12 +17,38 @@ constexpr size_t kCommandHeaderBytes = 19;
 constexpr size_t kFlagsOffset = 18;
 constexpr uint8_t kSessionFlag = 1;
 constexpr uint8_t kCallerFlag = 2;
+constexpr uint8_t kWholeLeasesFlag = 4;
+constexpr uint8_t kBoundsFlag = 8;
 
 Status BadCommand(const std::string& what) { return {Code::kCorruption, "command: " + what}; }
 
 bool IsKnownType(uint8_t type) {
   return type >= static_cast<uint8_t>(CommandType::kPut) &&
          type <= static_cast<uint8_t>(CommandType::kProtectCopy);
+}
+
+uint8_t FlagsOfType(CommandType type) {
+  using enum CommandType;
+  uint8_t flags = kSessionFlag | kCallerFlag;
+  if (type == kLeaseRevoke || type == kLeaseExpire) flags |= kWholeLeasesFlag;
+  if (type == kPut || type == kTxn) flags |= kBoundsFlag;
+  return flags;
+}
+
+bool ConsumeBounds(std::string_view* in, std::vector<GrowthBound>* bounds) {
+  uint64_t count = 0;
+  if (!ConsumeVarint(in, &count) || count == 0) return false;
+  while (bounds->size() < count) {
+    std::string_view prefix;
+    GrowthBound bound;
+    if (!ConsumeLengthPrefixed(in, &prefix) || !ConsumeVarint(in, &bound.keys) ||
+        !ConsumeVarint(in, &bound.bytes) || (!bounds->empty() && prefix <= bounds->back().prefix)) {
+      return false;
+    }
+    bound.prefix = prefix;
+    bounds->push_back(std::move(bound));
+  }
+  return true;
 }
 
 }  // namespace
@@ -77,7 +104,8 @@ Status ValidateSession(const SessionRef& session) {
 }
 
 std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRef& session,
-                          std::string_view body, const std::optional<Caller>& caller) {
+                          std::string_view body, const std::optional<Caller>& caller,
+                          std::span<const GrowthBound> bounds) {
   RAFTKV_CHECK(ValidateSession(session).ok(), "the edge must refuse a bad session");
   std::string out;
   out.reserve(kCommandHeaderBytes + session.client.size() + 12 + body.size());
@@ -85,8 +113,8 @@ std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRe
   out.push_back(static_cast<char>(type));
   AppendLittleEndian64(&out, request_id);
   AppendLittleEndian64(&out, 0);  // the leader stamps the time
-  out.push_back(
-      static_cast<char>((session.present() ? kSessionFlag : 0) | (caller ? kCallerFlag : 0)));
+  out.push_back(static_cast<char>((session.present() ? kSessionFlag : 0) |
+                                  (caller ? kCallerFlag : 0) | (bounds.empty() ? 0 : kBoundsFlag)));
   if (session.present()) {
     AppendLengthPrefixed(&out, session.client);
     AppendVarint(&out, session.sequence);
@@ -95,7 +123,21 @@ std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRe
     AppendLengthPrefixed(&out, caller->user);
     AppendVarint(&out, caller->credential);
   }
+  if (!bounds.empty()) AppendVarint(&out, bounds.size());
+  for (const GrowthBound& bound : bounds) {
+    AppendLengthPrefixed(&out, bound.prefix);
+    AppendVarint(&out, bound.keys);
+    AppendVarint(&out, bound.bytes);
+  }
   out.append(body);
+  return out;
+}
+
+std::string EncodeCommand(const Command& command) {
+  std::string out = EncodeCommand(command.type, command.request_id, command.session, command.body,
+                                  command.caller, command.bounds);
+  StampCommandTime(&out, command.time_ms);
+  if (command.ends_leases_whole) StampCommandRules(&out, kFeatureLevelOfWholeLeases);
   return out;
 }
 
@@ -107,8 +149,10 @@ uint32_t FeatureLevelOf(std::string_view payload) {
   if (type == static_cast<uint8_t>(CommandType::kCopy)) return kFeatureLevelOfCopy;
   if (type == static_cast<uint8_t>(CommandType::kRule)) return kFeatureLevelOfRules;
   if (type == static_cast<uint8_t>(CommandType::kProtectCopy)) return kFeatureLevelOfProtection;
-  const bool has_caller =
-      payload.size() > kFlagsOffset && (payload[kFlagsOffset] & kCallerFlag) != 0;
+  const auto flags =
+      static_cast<uint8_t>(payload.size() > kFlagsOffset ? payload[kFlagsOffset] : 0);
+  if ((flags & kBoundsFlag) != 0) return kFeatureLevelOfBounds;
+  const bool has_caller = (flags & kCallerFlag) != 0;
   if (has_caller || type == static_cast<uint8_t>(CommandType::kAuth)) return kFeatureLevelOfAuth;
   return type <= static_cast<uint8_t>(CommandType::kSessionLimits) ? 1 : kFeatureLevelOfLeases;
 }
@@ -129,7 +173,7 @@ StatusOr<Command> DecodeCommand(std::string_view payload) {
   }
   if (!IsKnownType(type)) return BadCommand("type " + std::to_string(type) + " is not known");
   command.type = static_cast<CommandType>(type);
-  if (flags > (kSessionFlag | kCallerFlag)) {
+  if ((flags & ~FlagsOfType(command.type)) != 0) {
     return BadCommand("flags " + std::to_string(flags) + " are not known");
   }
   if ((flags & kSessionFlag) != 0) {
@@ -147,6 +191,10 @@ StatusOr<Command> DecodeCommand(std::string_view payload) {
       return BadCommand("its user is malformed");
     }
     command.caller->user = user;
+  }
+  command.ends_leases_whole = (flags & kWholeLeasesFlag) != 0;
+  if ((flags & kBoundsFlag) != 0 && !ConsumeBounds(&in, &command.bounds)) {
+    return BadCommand("its bounds are malformed");
   }
   command.body = in;
   return command;
@@ -174,6 +222,14 @@ void StampCommandTime(std::string* payload, uint64_t time_ms) {
   std::string bytes;
   AppendLittleEndian64(&bytes, time_ms);
   std::memcpy(payload->data() + kTimeOffset, bytes.data(), bytes.size());
+}
+
+void StampCommandRules(std::string* payload, uint32_t feature_level) {
+  RAFTKV_CHECK(payload->size() >= kCommandHeaderBytes, "not an encoded command");
+  const uint8_t rules = FlagsOfType(static_cast<CommandType>((*payload)[1])) & kWholeLeasesFlag;
+  char& flags = (*payload)[kFlagsOffset];
+  flags = static_cast<char>(feature_level >= kFeatureLevelOfWholeLeases ? flags | rules
+                                                                        : flags & ~rules);
 }
 
 }  // namespace raftkv::store

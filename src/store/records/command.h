@@ -5,9 +5,11 @@
 //   1   u8   CommandType
 //   2   u64  request id: the node that took the request finds its waiting client by it
 //   10  u64  time in ms, stamped by the leader that proposed it (cluster_clock.h)
-//   18  u8   flags: bit 0, a session follows; bit 1, then a user follows
+//   18  u8   flags: bit 0, a session follows; bit 1, then a user follows; bit 2, leases end whole;
+//            bit 3, then bounds follow
 //   [varint length, client id bytes, varint sequence]
 //   [varint length, user name bytes, varint credential]
+//   [varint number of bounds; for each: varint length, prefix bytes, varint keys, varint bytes]
 //   ...      the request: protobuf (etcdserverpb.*), for kMemberAttributes etcdserverpb.Member,
 //            for kAlarm etcdserverpb.AlarmRequest, for kSessionLimits two varints
 //            (session_limits.h), for kLeaseExpire and kLeaseCheckpoint the lists of lease.h, for
@@ -20,8 +22,10 @@
 #include <cstdint>
 #include <initializer_list>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/status.h"
 
@@ -63,6 +67,7 @@ std::string_view CommandTypeName(CommandType type);
 //   9  kRule.
 //  10  the same; a configuration may have sites and leader priorities.
 //  11  kProtectCopy.
+//  12  Command::ends_leases_whole and Command::bounds.
 inline constexpr uint32_t kFeatureLevelOfLeases = 3;
 inline constexpr uint32_t kFeatureLevelOfAuth = 4;
 inline constexpr uint32_t kFeatureLevelOfRaise = 5;
@@ -73,10 +78,12 @@ inline constexpr uint32_t kFeatureLevelOfSlices = 8;
 inline constexpr uint32_t kFeatureLevelOfRules = 9;
 inline constexpr uint32_t kFeatureLevelOfSites = 10;
 inline constexpr uint32_t kFeatureLevelOfProtection = 11;
-inline constexpr uint32_t kFeatureLevel = 11;
+inline constexpr uint32_t kFeatureLevelOfWholeLeases = 12;
+inline constexpr uint32_t kFeatureLevelOfBounds = 12;
+inline constexpr uint32_t kFeatureLevel = 12;
 
-// Returns the lowest feature level at which a member can apply this encoded command. It is above
-// kFeatureLevel for a type that this version does not know.
+// Returns the lowest feature level at which a leader may stamp and propose this encoded command. It is
+// above kFeatureLevel for a type that this version does not know.
 uint32_t FeatureLevelOf(std::string_view payload);
 
 inline constexpr size_t kSessionClientBytesMax = 128;
@@ -103,6 +110,16 @@ struct Caller {
   bool operator==(const Caller&) const = default;
 };
 
+// Says how much a put or transaction may add under a prefix: the room that a quota has granted it.
+// Other writes can change what it adds until it is applied, so every replica checks it then.
+struct GrowthBound {
+  std::string prefix;
+  uint64_t keys = 0;
+  uint64_t bytes = 0;
+
+  bool operator==(const GrowthBound&) const = default;
+};
+
 struct Command {
   CommandType type = CommandType::kPut;
   uint64_t request_id = 0;
@@ -110,6 +127,9 @@ struct Command {
   SessionRef session;
   std::optional<Caller> caller;
   std::string_view body;  // points into the payload
+  // Of a revocation or an expiry: it deletes all keys of its leases, however many there are.
+  bool ends_leases_whole = false;
+  std::vector<GrowthBound> bounds = {};  // ascending by prefix
 };
 
 // Returns kInvalidArgument when the client id is too long or the sequence is 0. Call this before a
@@ -118,7 +138,10 @@ Status ValidateSession(const SessionRef& session);
 
 // Encodes a command. `session` must be valid.
 std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRef& session,
-                          std::string_view body, const std::optional<Caller>& caller = {});
+                          std::string_view body, const std::optional<Caller>& caller = {},
+                          std::span<const GrowthBound> bounds = {});
+// Encodes a command again that was decoded, with what its leader had stamped.
+std::string EncodeCommand(const Command& command);
 
 // Decodes a command. Returns kCorruption when the payload is not a command that this version knows.
 StatusOr<Command> DecodeCommand(std::string_view payload);
@@ -132,5 +155,8 @@ bool IsCommandAmong(std::string_view payload, std::initializer_list<CommandType>
 
 // Writes the time into an encoded command, before it is proposed.
 void StampCommandTime(std::string* payload, uint64_t time_ms);
+// Chooses the rules by which an encoded command is applied: the newest that `feature_level` has.
+// They are part of the command, so that it has the same result in every later version.
+void StampCommandRules(std::string* payload, uint32_t feature_level);
 
 }  // namespace raftkv::store

@@ -33,8 +33,8 @@ struct Lease {
   int64_t ttl_s = 0;        // as granted
   int64_t remaining_s = 0;  // what was left at the last checkpoint; 0: none since the last renewal
   Index granted;            // log index of the grant: tells apart two leases that had the same id
-  // The lease is over, but had too many keys to delete at once. It takes no more keys, and is gone
-  // when further revokes or expiries have deleted the rest.
+  // The lease is over, but its command had no room for all its keys (LeaseEndRoom). It takes no more
+  // keys, and is gone when further revokes or expiries have deleted the rest.
   bool ending = false;
 
   bool operator==(const Lease&) const = default;

@@ -392,6 +392,10 @@ StatusOr<Json> DescribeCommand(std::string_view payload, const DescribeOptions& 
     json["sequence"] = command.session.sequence;
   }
   if (command.caller) json["caller"] = EscapeText(command.caller->user);
+  for (const store::GrowthBound& bound : command.bounds) {
+    json["bounds"].push_back(
+        {{"prefix", ToBase64(bound.prefix)}, {"keys", bound.keys}, {"bytes", bound.bytes}});
+  }
   return json;
 }
 

@@ -177,7 +177,7 @@ def test_transactions_that_all_delete_the_same_key_dont_grow_a_full_prefix(make_
     assert node.client.prefix(b"/queue/", count_only=True).count == 1
 
 
-def test_transactions_whose_compares_come_true_later_stop_soon_above_the_limit(make_cluster):
+def test_transactions_whose_compares_come_true_later_stop_at_the_limit(make_cluster):
     [node] = make_cluster(1).start().nodes
     for number in range(20):
         node.client.put(b"/late/old%d" % number, b"v")
@@ -190,7 +190,50 @@ def test_transactions_whose_compares_come_true_later_stop_soon_above_the_limit(m
         calls = [stub.Put.future(rpc.PutRequest(key=b"flag", value=flag)),
                  stub.Txn.future(rpc.TxnRequest(compare=[is_set], success=[op_put(b"/late/" + flag, b"v")]))]
         assert {call.code() for call in calls} <= {grpc.StatusCode.OK, grpc.StatusCode.RESOURCE_EXHAUSTED}
-    assert node.client.prefix(b"/late/", count_only=True).count <= 22  # 5% more, and the write that passes that
+    assert node.client.prefix(b"/late/", count_only=True).count == 20
+
+
+def many_puts(prefix):
+    return [op_txn([], [op_put(b"%s%d/%d" % (prefix, group, n), b"v") for n in range(40)]) for group in range(32)]
+
+
+@pytest.mark.parametrize("limit", ["--keys=100", "--bytes=2000"])
+@pytest.mark.parametrize("flag_goes_through", ["the same connection", "another member"])
+def test_a_large_branch_that_comes_true_at_the_last_moment_is_refused(cluster, prefix, limit, flag_goes_through):
+    """The flag is put at the same time as a transaction that writes 1,280 keys if the flag is there."""
+    node = cluster.follower()
+    flagging = node if flag_goes_through == "the same connection" else cluster.leader()
+    set_quota(node, prefix.decode(), limit)
+    put, txn = rpc.KVStub(flagging.client.channel).Put, rpc.KVStub(node.client.channel).Txn
+    request = rpc.TxnRequest(failure=many_puts(prefix))
+    for number in range(20):
+        flag = b"flag%d%s" % (number, prefix)
+        request.ClearField("compare")
+        request.compare.append(is_absent(flag))
+        flagged, written = put.future(rpc.PutRequest(key=flag)), txn.future(request)
+        flagged.result()
+        if written.code() == grpc.StatusCode.OK:
+            assert written.result().succeeded and flagging is not node
+        else:
+            assert "quota exceeded" in written.details()
+    assert node.client.prefix(prefix, count_only=True).count == 0
+
+
+def test_a_branch_that_comes_true_at_the_last_moment_is_taken_if_it_fits(make_cluster):
+    """Without the flag, the transaction adds nothing. It never has room for all its branches."""
+    [node] = make_cluster(1).start().nodes
+    set_quota(node, "/fits/", "--keys=40")
+    stub = rpc.KVStub(node.client.channel)
+    for number in range(20):
+        flag = b"flag%d" % number
+        never = op_txn([is_absent(b"nothing")], [], [op_put(b"/fits/never%d" % n, b"") for n in range(41)])
+        request = rpc.TxnRequest(compare=[is_absent(flag)], success=[never],
+                                 failure=[op_put(b"/fits/%d/%d" % (number, n), b"") for n in range(2)])
+        session = (("raftkv-client", "c"), ("raftkv-sequence", str(number + 1)))
+        calls = [stub.Put.future(rpc.PutRequest(key=flag)), stub.Txn.future(request, metadata=session),
+                 stub.Put.future(rpc.PutRequest(key=b"after"))]
+        assert [call.result().header.revision for call in calls] == [3 * number + n for n in (2, 3, 4)]
+    assert node.client.prefix(b"/fits/", count_only=True).count == 40
 
 
 def test_transactions_that_change_each_others_branch_stop_at_the_limit(make_cluster):

@@ -12,8 +12,9 @@ from harness import releases
 from harness.auth import PASSWORD, secure
 from harness.backups import QUICK, moment, restored, series_in, values, verified, wait_backed_up
 from harness.certificates import Authority
-from harness.client import attempt, error_of, op_put
+from harness.client import attempt, error_of, op_delete, op_put
 from harness.cluster import BIN_DIR, ETCD, STEADY
+from harness.dump import dumped
 from harness.lease import Leases
 from harness.tiers import unavailable
 from harness.tools import raftkvctl, restore, run_raftkvctl
@@ -26,6 +27,8 @@ pytestmark = pytest.mark.skipif(bool(ETCD), reason="upgrades raftkv")
 RELEASES = releases.commits()
 BEFORE_RAISES = "6c7ff7cab396"  # has feature level 4
 BEFORE_SLICES = "b6fecfe1e92c"
+BEFORE_BOUNDS = "66e83ccdb9cc"
+HELD_LEVELS = {BEFORE_SLICES: 7, BEFORE_BOUNDS: 11}
 OF_FORMAT_1 = RELEASES[:RELEASES.index(BEFORE_RAISES) + 1]
 
 
@@ -55,7 +58,7 @@ def restart_each(nodes, binary, workload, rng):
         workload.wait_acked(100)
 
 
-LEVEL = 11  # kFeatureLevel in src/store/records/command.h
+LEVEL = 12  # kFeatureLevel in src/store/records/command.h
 
 
 @pytest.mark.deadline(1500)
@@ -103,9 +106,10 @@ def wipe_and_heal(node):
 
 
 @pytest.mark.deadline(1500)
-def test_a_held_upgrade_can_be_undone(make_cluster, tmp_path):
-    rng, place, old = random.Random(67), tmp_path / "backup", raftkvd_of(BEFORE_SLICES)
-    tools = releases.build(BEFORE_SLICES, "raftkvctl", "raftkv-dump")
+@pytest.mark.parametrize("release, level", HELD_LEVELS.items())
+def test_a_held_upgrade_can_be_undone(make_cluster, tmp_path, release, level):
+    rng, place, old = random.Random(67), tmp_path / "backup", raftkvd_of(release)
+    tools = releases.build(release, "raftkvctl", "raftkv-dump")
 
     def run_old(program, *words):
         done = subprocess.run([tools / program, *map(str, words)], capture_output=True, text=True, check=False)
@@ -115,10 +119,11 @@ def test_a_held_upgrade_can_be_undone(make_cluster, tmp_path):
     for node in cluster.nodes:
         node.binary = old
     upgrade_and_hold(cluster.start(), rng)
-    wait_for_level_at_all(cluster, 7)
-    assert "held at feature level 7" in run_raftkvctl(cluster.nodes, "doctor").stdout.decode()
-    for feature in (["quota", "set", "a/", "--keys=5"], ["site", "set", "east", "n1"], ["prefer-leader", "n1"]):
-        assert "upgrade finalize" in raftkvctl(cluster.nodes, *feature, "--command-timeout=30s", code=1)
+    wait_for_level_at_all(cluster, level)
+    assert f"held at feature level {level}" in run_raftkvctl(cluster.nodes, "doctor").stdout.decode()
+    if release == BEFORE_SLICES:
+        for feature in (["quota", "set", "a/", "--keys=5"], ["site", "set", "east", "n1"], ["prefer-leader", "n1"]):
+            assert "upgrade finalize" in raftkvctl(cluster.nodes, *feature, "--command-timeout=30s", code=1)
     cluster.leader().client.put(b"large", b"v" * 100_000, lease=Leases(cluster.leader().client).grant(3000).ID)
     wipe_and_heal(cluster.nodes[2])
     raftkvctl(cluster.nodes, "move-leader", "n3", "--command-timeout=30s")
@@ -126,7 +131,7 @@ def test_a_held_upgrade_can_be_undone(make_cluster, tmp_path):
     raftkvctl(cluster.nodes, "snapshot", "save", tmp_path / "held.db", "--command-timeout=30s")
     written = values(cluster.leader())
     wait_backed_up(cluster.leader())
-    wait_for_level_at_all(cluster, 7)
+    wait_for_level_at_all(cluster, level)
     cluster.stop()
 
     for node in cluster.nodes:
@@ -158,7 +163,8 @@ def test_a_held_upgrade_can_be_undone(make_cluster, tmp_path):
 
 
 @pytest.mark.deadline(1500)
-def test_a_held_upgrade_is_finalized_only_when_all_members_run_the_new_version(make_cluster):
+@pytest.mark.parametrize("release, level", HELD_LEVELS.items())
+def test_a_held_upgrade_is_finalized_only_when_all_members_run_the_new_version(make_cluster, release, level):
     cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000)
     first, second, third = cluster.nodes
 
@@ -168,7 +174,7 @@ def test_a_held_upgrade_is_finalized_only_when_all_members_run_the_new_version(m
         node.start().wait_ready()
 
     for node in cluster.nodes:
-        node.binary = raftkvd_of(BEFORE_SLICES)
+        node.binary = raftkvd_of(release)
     cluster.start()
     wait_until(lambda: all(member.name for member in first.client.members().members), "all have published")
     for node in (first, second):
@@ -180,7 +186,7 @@ def test_a_held_upgrade_is_finalized_only_when_all_members_run_the_new_version(m
                "n3 stands in the way", 30)
     restart(third, None)
     wait_until(lambda: third.metric("raftkv_upgrade_held") == 1, "n3 holds the upgrade")
-    wait_for_level_at_all(cluster, 7)
+    wait_for_level_at_all(cluster, level)
     wait_until(lambda: run_raftkvctl([second], "upgrade", "finalize").returncode == 0, "it is finalized", 60)
     raftkvctl(cluster.nodes, "quota", "set", "a/", "--keys=5", "--command-timeout=30s")
 
@@ -190,6 +196,53 @@ def test_a_held_upgrade_is_finalized_only_when_all_members_run_the_new_version(m
     raftkvctl(cluster.nodes, "quota", "remove", "a/", "--command-timeout=30s")
     wait_for_level_at_all(cluster, LEVEL)
     assert [node.metric("raftkv_upgrade_held") for node in cluster.nodes] == [0, 0, 0]
+
+
+@pytest.mark.deadline(1500)
+def test_leases_and_quotas_work_beside_a_member_that_knows_no_bounds(make_cluster):
+    cluster = make_cluster(3, **STEADY)
+    for node in cluster.nodes:
+        node.binary = raftkvd_of(BEFORE_BOUNDS)
+    new, _, old = cluster.start().nodes
+    new.client.put(b"q/old", b"v")
+    raftkvctl([new], "quota", "set", "q/", "--keys=1")
+    Leases(new.client).grant(600, 1)
+    cluster.kill()  # so that the next start replays the whole log
+    for node in cluster.others(old):
+        node.binary = None
+    cluster.start()
+    raftkvctl(cluster.nodes, "move-leader", new.name)
+    Leases(new.client).revoke(1)
+    new.client.put(b"q/old", b"an update")
+    swap = [op_delete(b"q/old"), op_put(b"q/new", b"v")]
+    assert "quota exceeded" in error_of(new.client.txn, [], swap)[1]
+    cluster.assert_same_contents()
+    assert old.stop()[0] == 0
+    old.binary = None
+    old.start().wait_ready()
+    wait_for_level_at_all(cluster, LEVEL)
+    new.client.txn([], swap)
+    cluster.assert_same_contents()
+
+
+@pytest.mark.deadline(1500)
+def test_a_lease_that_an_older_version_ended_in_parts_is_restored_so(make_cluster, tmp_path):
+    place = tmp_path / "backup"
+    [node] = make_cluster(1, backup_to=place, **{**QUICK, "backup_full_every": "24h"}, **STEADY).nodes
+    node.binary = raftkvd_of(BEFORE_BOUNDS)
+    client = node.start().wait_ready().client
+    Leases(client).grant(600, 1)
+    for part in range(80):
+        puts = [op_put((b"k%02d%02d" % (part, n)).ljust(13_000, b"k"), b"", lease=1) for n in range(100)]
+        full = client.txn([], puts, timeout_s=60).header.revision
+    attempt(Leases(client).revoke, 1)
+    wait_until(lambda: attempt(Leases(client).ids) == [], "the lease is gone", 120)
+    left = client.prefix(b"k", count_only=True, revision=full + 1, timeout_s=60).count
+    wait_backed_up(node)
+    node.kill()
+    # A node would delete the rest at once.
+    raftkvctl([], "backup", "restore", place, "--to", full + 1, "--out", tmp_path / "restored")
+    assert len(dumped("keys", tmp_path / "restored")["key"]) == left == 8000 - 100_000_000 // 13_000
 
 
 @pytest.mark.deadline(1500)
@@ -210,7 +263,7 @@ def test_a_member_that_is_healed_during_a_hold_gets_the_older_format(make_cluste
 
 
 def start_held(cluster):
-    """Founds a cluster of one member with the last release, and upgrades it with a hold."""
+    """Founds a cluster of one member with 0.4.0, and upgrades it with a hold."""
     [node] = cluster.nodes
     node.binary = raftkvd_of(BEFORE_SLICES)
     node.start().wait_ready()
@@ -224,7 +277,7 @@ def start_held(cluster):
 
 @pytest.mark.deadline(1500)
 def test_a_rollback_during_a_hold_keeps_the_history_id(make_cluster, tmp_path):
-    """After going back, the last release would refuse the calls of members with another id."""
+    """After going back, 0.4.0 would refuse the calls of members with another id."""
     place = tmp_path / "backup"
     cluster = make_cluster(1, backup_to=place, **QUICK)
     node = start_held(cluster)

@@ -54,6 +54,24 @@ def test_a_large_lease_expires_on_all_members_in_one_revision(make_cluster):
         assert_peak_below(node)
 
 
+@pytest.mark.parametrize("ends_by", ["revocation", "expiry"])
+def test_a_lease_with_over_100_mb_of_keys_ends_in_one_revision(make_cluster, ends_by):
+    cluster = make_cluster(2, heartbeat_ms=100, election_ms=3000).start()
+    with Client(cluster.follower().address, 200) as client:
+        leases = Leases(client)
+        leases.grant(3600 if ends_by == "revocation" else 10, LEASE)
+        for part in range(90):
+            load_keys(client, b"leased/%02d" % part, 100, leased=True, suffix=b"k" * 13_000)
+            assert leases.keep_alive(LEASE) > 0
+        before = client.put(b"other", b"stays").header.revision
+        if ends_by == "revocation":
+            attempt(leases.revoke, LEASE)  # A busy machine may apply it after the call has timed out.
+    for node in cluster.nodes:
+        wait_for_revision(node, before + 1)
+        assert (count_leased(node, before), count_leased(node, before + 1)) == (9000, 0)
+        assert Leases(node.client).ids() == []
+
+
 def test_a_crash_between_slices_shows_nothing_and_the_start_applies_all(make_cluster):
     node = limited_node(make_cluster).start().wait_ready()
     before = load_lease(node, 250_000)

@@ -48,22 +48,25 @@ TEST_F(QuotaStateTest, TakesKeysUpToTheLimitAndReopensWithAMargin) {
   EXPECT_EQ(state_.Judge({5, 5}), kAdmit);
 }
 
-TEST_F(QuotaStateTest, WritesThatCountOnTheirDeletesShareTheMarginAndThenGoOneAtATime) {
-  SetLimits(100, {});
-  Use(100, 0);
-  for (int i = 0; i < 5; ++i) {
-    EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kAdmit);
-    state_.Reserve({1, 5});
-  }
-  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kWait);
-  state_.Release({5, 25});
-  Use(105, 0);
-  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kAdmit);
-  state_.Reserve({1, 5});
-  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kWait);
-  state_.Release({1, 5});
-  Use(106, 0);
-  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}), kRefuse);
+TEST_F(QuotaStateTest, AWriteGetsRoomForItsWorstCaseUnderEachLimitThatHasIt) {
+  using store::KeysAndBytes;
+  SetLimits(100, 100'000);
+  Use(90, 0);
+  EXPECT_EQ(state_.RoomFor({1, 50}, {10, 9000}), (KeysAndBytes{10, 9000}));
+  EXPECT_EQ(state_.RoomFor({1, 50}, {11, 9000}), (KeysAndBytes{1, 9000}));
+  EXPECT_EQ(state_.RoomFor({1, 50}, {10, 100'001}), (KeysAndBytes{10, 50}));
+  EXPECT_EQ(state_.RoomFor({1, 50}, {11, 100'001}), (KeysAndBytes{1, 50}));
+  state_.Reserve({1, 0});
+  EXPECT_EQ(state_.RoomFor({1, 50}, {10, 9000}), (KeysAndBytes{1, 9000}));
+}
+
+TEST_F(QuotaStateTest, WritesThatCountOnTheirDeletesGetNoRoomAndDontWait) {
+  SetLimits(100, 1000);
+  Use(100, 1000);
+  state_.Reserve({0, 50});
+  const store::KeysAndBytes room = state_.RoomFor({-3, -15}, {1, 5});
+  EXPECT_EQ(room, store::KeysAndBytes());
+  EXPECT_EQ(state_.Judge(room), kAdmit);
 }
 
 TEST_F(QuotaStateTest, AHigherLimitReopensAtOnce) {
@@ -146,26 +149,6 @@ TEST_F(QuotaStateTest, TheLowestAndTheHighestLimitWork) {
   SetLimits(UINT64_MAX, UINT64_MAX);
   Use(5, 5);
   EXPECT_EQ(state_.Judge({1, 1}), kAdmit);
-}
-
-TEST_F(QuotaStateTest, ADeleteCountsOnlyIfNoWriteHasEndedSinceItWasMeasured) {
-  SetLimits(1, {});
-  Use(1, 5);
-  state_.Reserve({1, 5});
-  state_.Release({1, 5}, /*number=*/7);
-  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}, /*measured_at=*/6), QuotaVerdict::kWait);
-  EXPECT_EQ(state_.Judge({0, 0}, {1, 5}, /*measured_at=*/7), kAdmit);
-}
-
-// As when Kubernetes updates an object that has just been deleted.
-TEST_F(QuotaStateTest, ATransactionWhoseBranchAddsNothingDoesNotWaitForUpdates) {
-  SetLimits(10, 100'000);
-  Use(10, 100'000);
-  state_.Reserve({0, 100});
-  state_.Reserve({0, 100});
-  state_.Release({0, 100}, /*number=*/7);
-  EXPECT_EQ(state_.Judge({0, 0}, {1, 4900}, /*measured_at=*/6), kAdmit);
-  EXPECT_EQ(state_.Judge({0, 0}, {1, 4901}, /*measured_at=*/6), QuotaVerdict::kWait);
 }
 
 TEST_F(QuotaStateTest, ForetellsTheFirstLimitFromTheLastMinutes) {

@@ -37,6 +37,14 @@ Entry ByRoot(Entry entry) {
   return entry;
 }
 
+// Gives a put no room for a new key.
+Entry OnlyAsUpdate(Entry entry) {
+  store::Command put = store::DecodeCommand(entry.bytes()).value();
+  put.bounds = {{"", 0, 100}};
+  entry.payload = std::make_shared<const std::string>(store::EncodeCommand(put));
+  return entry;
+}
+
 class DumpSalvageTest : public DumpTest {
  protected:
   struct Result {
@@ -418,6 +426,38 @@ TEST_F(DumpSalvageTest, DamageInTheWalCostsOnlyItsEntry) {
   EXPECT_EQ(result.keys, expected);
   EXPECT_EQ(result.salvaged["index"], 12);
   EXPECT_THAT(result.problems, testing::Contains(HasSubstr("log entries 10 to 10 are lost")));
+}
+
+TEST_F(DumpSalvageTest, AWriteThatExceededItsBoundsStaysWithoutEffect) {
+  MakeNode();
+  const std::vector<Entry> puts{OnlyAsUpdate(Put(10, 2, "k", "v")), Put(11, 2, "a", "2")};
+  node_->Append(puts, {Term(2), NodeId(0xa2), Index(11)});
+  std::vector<Entry> unapplied = Entries();
+  unapplied.erase(
+      unapplied.begin(),
+      unapplied.begin() + static_cast<int>(node_->kv()->applied().position.index.value()));
+  node_->Apply(unapplied);
+  node_->Apply(puts);
+  node_->FlushAll();
+  Crash();
+  const ProgramResult verified = Dump({"verify"});
+  EXPECT_EQ(verified.exit_code, kExitFine) << verified.out;
+  EXPECT_THAT(Dump({"log", "-o", "jsonl"}).out,
+              HasSubstr(R"("bounds":[{"prefix":"","keys":0,"bytes":100}])"));
+  EXPECT_EQ(Salvage().keys, Everything());
+}
+
+TEST_F(DumpSalvageTest, AnUpdateOfALostKeyIsNotDroppedForItsBounds) {
+  MakeNode();
+  const std::string wal = NewestWal();
+  const uint64_t before = LogBytes(wal);
+  node_->Append({Put(10, 2, "k", "lost")}, {Term(2), NodeId(0xa2), Index(9)});
+  node_->Append({OnlyAsUpdate(Put(11, 2, "k", "kept"))}, {Term(2), NodeId(0xa2), Index(11)});
+  Crash();
+  FlipByte(wal, static_cast<off_t>(before + 30), 4);
+  Result result = Salvage();
+  EXPECT_EQ(result.keys["k"], "kept") << result.text;
+  EXPECT_THAT(result.problems, testing::Contains(HasSubstr("whether it fitted a quota")));
 }
 
 // The lost write leaves no hole in the indexes.

@@ -1,8 +1,12 @@
 #include "server/api/quotas/quota_guard.h"
 
+#include <algorithm>
+#include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 
+#include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 #include "common/events/events.h"
 #include "store/mvcc/growth.h"
@@ -14,24 +18,64 @@ namespace {
 // which a request counts as slow.
 constexpr std::chrono::milliseconds kPauseBeforeQuotaRefusal{50};
 constexpr std::chrono::milliseconds kPauseForQuotaRoom{10};
+constexpr std::chrono::milliseconds kPauseForEarlierWrites{1};
 constexpr std::chrono::seconds kQuotaWaitMax{5};
 constexpr std::chrono::minutes kPauseAfterFailedCount{1};
 
 }  // namespace
 
-// Only one step at a time works on it.
-struct QuotaGuard::Check {
-  std::function<Status(store::MvccView*, const store::ReadBounds&, store::PrefixChanges*,
-                       store::PrefixChanges*)>
-      measure;
+// A write that has to be measured. Only one step at a time works on it.
+struct QuotaGuard::Check : std::enable_shared_from_this<Check> {
+  virtual ~Check() = default;
+
+  virtual void AddMostGrowth(store::PrefixChanges* changes) const = 0;
+  virtual Status AddGrowth(store::MvccView* view, const store::ReadBounds& bounds,
+                           store::PrefixChanges* changes) const = 0;
+  virtual void Propose(QuotaClaim claim) = 0;
+  virtual void Fail(Status status) = 0;
+
   size_t request_bytes = 0;
   RequestContext context;
-  Then then;
   Clock::time_point began = Clock::now();
-  bool has_caught_up = false;
-  uint64_t measured_at = 0;
+  Clock::time_point arrived =
+      began;  // earlier, if it has waited for other writes of its connection
+  // These describe the last look.
+  bool may_have_bounds = false;
+  bool had_caught_up = false;
+  bool missed_earlier_writes = false;  // of its connection
   std::optional<store::PrefixChanges> growth;
-  std::optional<store::PrefixChanges> gross;
+  std::optional<store::PrefixChanges> most;
+};
+
+template <typename Response, typename Request>
+struct QuotaGuard::CheckOf final : Check {
+  void AddMostGrowth(store::PrefixChanges* changes) const override {
+    store::AddMostGrowth(request, changes);
+  }
+  Status AddGrowth(store::MvccView* view, const store::ReadBounds& bounds,
+                   store::PrefixChanges* changes) const override {
+    if constexpr (std::is_same_v<Request, etcdserverpb::TxnRequest>) {
+      // Without bounds, nothing holds a transaction to the branch that it would take now.
+      if (!may_have_bounds) return store::AddGrowthOfAllPuts(view, bounds, request, changes);
+    }
+    return store::AddGrowth(view, bounds, request, changes);
+  }
+  void Propose(QuotaClaim claim) override {
+    if (!may_have_bounds) claim.bounds.clear();
+    const auto on_result = [this, self = shared_from_this(), claim](Status status,
+                                                                    Response&& response) {
+      guard->ledger_.Release(claim);
+      if (status.reason() == Reason::kQuotaExceeded) return guard->LookAgain(self, {});
+      done(std::move(status), std::move(response));
+    };
+    guard->path_->Submit<Response>(type, request, context, on_result, claim.bounds);
+  }
+  void Fail(Status status) override { done(std::move(status), {}); }
+
+  QuotaGuard* guard = nullptr;
+  store::CommandType type = store::CommandType::kPut;
+  Request request;
+  Done<Response> done;
 };
 
 QuotaGuard::QuotaGuard(RequestPath* path, const store::KvStore* store, ReadLanes* lanes)
@@ -41,91 +85,108 @@ QuotaGuard::QuotaGuard(RequestPath* path, const store::KvStore* store, ReadLanes
       ledger_(store),
       held_(lanes->memory().ForBuffer(64 << 20)) {}
 
-template <typename Request>
-std::optional<QuotaClaim> QuotaGuard::ClaimAtOnce(const Request& request) {
-  store::PrefixChanges growth = ledger_.NoGrowth();
-  store::AddMostGrowth(request, &growth);
-  QuotaLedger::Decision decision =
-      ledger_.Decide(growth, growth, /*measured_at=*/0, /*is_final=*/false, Clock::now());
-  if (decision.verdict != QuotaVerdict::kAdmit) return std::nullopt;
-  return std::move(decision.claim);
-}
-
-template <typename Request>
-void QuotaGuard::Claim(std::shared_ptr<const Request> request, const RequestContext& context,
-                       Then then) {
-  if (Status status = path_->CheckVoting(); !status.ok()) return then(std::move(status));
-  const auto check = std::make_shared<Check>();
-  check->request_bytes = request->ByteSizeLong();
-  check->measure = [request](store::MvccView* view, const store::ReadBounds& bounds,
-                             store::PrefixChanges* growth, store::PrefixChanges* gross) {
-    return store::AddGrowth(view, bounds, *request, growth, gross);
-  };
+template <typename Response, typename Request>
+void QuotaGuard::Submit(store::CommandType type, const Request& request,
+                        const RequestContext& context, Done<Response> done) {
+  if (store_->rules_stamp() == 0) return path_->Submit(type, request, context, std::move(done));
+  store::PrefixChanges most = ledger_.NoGrowth();
+  store::AddMostGrowth(request, &most);
+  QuotaLedger::Decision decision = ledger_.Decide(most, most, /*is_final=*/false, Clock::now());
+  if (decision.verdict == QuotaVerdict::kAdmit) {
+    if (!decision.claim.rooms.empty()) {
+      done = [this, claim = std::move(decision.claim), finish = std::move(done)](
+                 Status status, Response&& response) {
+        ledger_.Release(claim);
+        finish(std::move(status), std::move(response));
+      };
+    }
+    return path_->Submit(type, request, context, std::move(done));
+  }
+  if (Status status = path_->CheckVoting(); !status.ok()) return done(std::move(status), {});
+  const auto check = std::make_shared<CheckOf<Response, Request>>();
+  check->guard = this;
+  check->type = type;
+  check->request = request;
+  check->request_bytes = request.ByteSizeLong();
   check->context = context;
-  check->then = std::move(then);
+  check->done = std::move(done);
+  if (context.write_place != nullptr)
+    check->arrived = context.write_place->waiting_since().value_or(check->began);
   Look(check);
 }
 
-template std::optional<QuotaClaim> QuotaGuard::ClaimAtOnce(const etcdserverpb::PutRequest&);
-template std::optional<QuotaClaim> QuotaGuard::ClaimAtOnce(const etcdserverpb::TxnRequest&);
-template void QuotaGuard::Claim(std::shared_ptr<const etcdserverpb::PutRequest>,
-                                const RequestContext&, Then);
-template void QuotaGuard::Claim(std::shared_ptr<const etcdserverpb::TxnRequest>,
-                                const RequestContext&, Then);
+template void QuotaGuard::Submit(store::CommandType, const etcdserverpb::PutRequest&,
+                                 const RequestContext&, Done<etcdserverpb::PutResponse>);
+template void QuotaGuard::Submit(store::CommandType, const etcdserverpb::TxnRequest&,
+                                 const RequestContext&, Done<etcdserverpb::TxnResponse>);
 
 void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
   // The read has no response, so it gets nothing to put one into.
   ReadOrigin origin = ReadOrigin::Of(check->context);
   origin.unsent_answer = nullptr;
   origin.encoded_keys = nullptr;
+  const WritePlace* const place = check->context.write_place.get();
+  check->missed_earlier_writes = place != nullptr && place->follows_unfinished();
+  check->had_caught_up = check->arrived <= caught_up_to_.load();
+  check->may_have_bounds = path_->feature_level() >= store::kFeatureLevelOfBounds;
   const auto measure = [this, check](const store::MayGoOn& may_go_on) -> Status {
-    check->measured_at = ledger_.last_release();
     store::PrefixChanges* const growth = &check->growth.emplace(ledger_.NoGrowth());
-    store::PrefixChanges* const gross = &check->gross.emplace(*growth);
+    store::PrefixChanges* const most = &check->most.emplace(*growth);
     if (check->context.session.present()) {
       RAFTKV_ASSIGN_OR_RETURN(const bool is_repeated, store_->IsRepeated(check->context.session));
       if (is_repeated) return Status::Ok();
     }
+    check->AddMostGrowth(most);
     return store_->ReadView(may_go_on, [&](store::MvccView* view, const store::ReadBounds& bounds) {
-      return check->measure(view, bounds, growth, gross);
+      return check->AddGrowth(view, bounds, growth);
     });
   };
   lanes_->Run(origin, /*is_large=*/false, measure, [this, check](const Status& status) {
-    if (!status.ok()) return check->then(status);
+    if (!status.ok()) return check->Fail(status);
     Decide(check);
   });
 }
 
 void QuotaGuard::Decide(const std::shared_ptr<Check>& check) {
-  const Clock::time_point now = Clock::now();
+  const bool is_final = check->had_caught_up && !check->missed_earlier_writes;
   QuotaLedger::Decision decision =
-      ledger_.Decide(*check->growth, *check->gross, check->measured_at, check->has_caught_up, now);
+      ledger_.Decide(*check->growth, *check->most, is_final, Clock::now());
   switch (decision.verdict) {
     case QuotaVerdict::kAdmit:
-      return check->then(std::move(decision.claim));
+      return check->Propose(std::move(decision.claim));
     case QuotaVerdict::kWait:
       CountSoon();
-      if (now - check->began > kQuotaWaitMax ||
-          !held_.Hold(kPauseForQuotaRoom, check->request_bytes, [this, check] { Look(check); }))
-        check->then(ErrTooManyRequests());
-      return;
+      return LookAgain(check, kPauseForQuotaRoom);
     case QuotaVerdict::kRefuse:
-      if (check->has_caught_up) return check->then(std::move(decision.refusal));
-      if (!held_.Hold(kPauseBeforeQuotaRefusal, check->request_bytes,
-                      [this, check] { CatchUpAndLook(check); }))
-        CatchUpAndLook(check);
-      return;
+      if (is_final) return Refuse(check, decision.refusal);
+      return check->had_caught_up ? LookAgain(check, kPauseForEarlierWrites)
+                                  : CatchUpAndLook(check);
   }
+}
+
+void QuotaGuard::LookAgain(const std::shared_ptr<Check>& check, Clock::duration pause) {
+  if (Clock::now() - check->began > kQuotaWaitMax ||
+      !held_.Hold(pause, check->request_bytes, [this, check] { Look(check); }))
+    check->Fail(ErrTooManyRequests());
 }
 
 void QuotaGuard::CatchUpAndLook(const std::shared_ptr<Check>& check) {
   EnterPhase(check->context.trace, Phase::kReadIndex);
-  const auto look_again = [this, check](Status status) {
-    if (!status.ok()) return check->then(std::move(status));
-    check->has_caught_up = true;
+  const auto look_again = [this, check, asked = Clock::now()](Status status) {
+    if (!status.ok()) return check->Fail(std::move(status));
+    // This also serves the writes that wait behind this one. A race can only cost another barrier.
+    caught_up_to_ = std::max(caught_up_to_.load(), asked);
     Look(check);
   };
   path_->Barrier(ReadNeeds::kEverything, look_again, /*timeout=*/{}, check->context.holder());
+}
+
+void QuotaGuard::Refuse(const std::shared_ptr<Check>& check, const Status& refusal) {
+  // Only the error is delayed, and not the connection's other writes.
+  check->context.EndWrite();
+  const auto fail = [check, refusal] { check->Fail(refusal); };
+  const Clock::duration pause = check->arrived + kPauseBeforeQuotaRefusal - Clock::now();
+  if (!held_.Hold(pause, check->request_bytes, fail)) fail();
 }
 
 void QuotaGuard::CountSoon() {

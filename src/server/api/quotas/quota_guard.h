@@ -1,15 +1,17 @@
-// Enforces the quotas on prefixes, at the member that receives a write and before it is proposed.
+// Enforces the quotas on prefixes, at the member that receives a write.
 //
 // Most writes fit even if all their keys are new, and go on at once. For the others, a reader thread
-// looks up what they would really add. Before a write is refused, the member catches up with the cluster
-// and looks again. It may have missed a delete, a higher quota, or the first try of the same write.
+// looks up what they would really add. Other writes can change that before they are applied. So they
+// carry their room as bounds (store::GrowthBound), do nothing if they need more, and are judged again.
+//
+// Before a write is refused, the member catches up with the cluster and looks again. It may have missed
+// a delete, a higher quota, or the first try of the same write.
 #pragma once
 
 #include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <vector>
 
 #include "common/worker_pool.h"
@@ -26,20 +28,15 @@ namespace raftkv::server {
 class QuotaGuard {
  public:
   using Clock = std::chrono::steady_clock;
-  // Takes the room that a write may use, or its error. Called once, on any thread.
-  using Then = std::function<void(StatusOr<QuotaClaim>)>;
 
   // Keeps the pointers, which must outlive this object.
   QuotaGuard(RequestPath* path, const store::KvStore* store, ReadLanes* lanes);
   ~QuotaGuard() { Stop(); }
 
-  // `Request` is a PutRequest or a TxnRequest. Returns nothing if the write needs Claim.
-  template <typename Request>
-  std::optional<QuotaClaim> ClaimAtOnce(const Request& request);
-  template <typename Request>
-  void Claim(std::shared_ptr<const Request> request, const RequestContext& context, Then then);
-  // Call this when the write has its result.
-  void Release(const QuotaClaim& claim) { ledger_.Release(claim); }
+  // Works like RequestPath::Submit, for a PutRequest or a TxnRequest that must fit the quotas.
+  template <typename Response, typename Request>
+  void Submit(store::CommandType type, const Request& request, const RequestContext& context,
+              Done<Response> done);
 
   // Starts counts, measures the growth, and writes the timeline. Call it regularly, from one thread.
   void Step();
@@ -51,10 +48,14 @@ class QuotaGuard {
 
  private:
   struct Check;
+  template <typename Response, typename Request>
+  struct CheckOf;
 
   void Look(const std::shared_ptr<Check>& check);
   void Decide(const std::shared_ptr<Check>& check);
+  void LookAgain(const std::shared_ptr<Check>& check, Clock::duration pause);
   void CatchUpAndLook(const std::shared_ptr<Check>& check);
+  void Refuse(const std::shared_ptr<Check>& check, const Status& refusal);
   void CountSoon();
   void CountAll();
 
@@ -65,6 +66,8 @@ class QuotaGuard {
   std::atomic<bool> is_stopping_{false};
   std::atomic<bool> is_counting_{false};
   std::atomic<Clock::time_point> next_count_{Clock::time_point()};
+  // The member has applied all that was committed before this time.
+  std::atomic<Clock::time_point> caught_up_to_{Clock::time_point()};
   HeldWrites held_;
   WorkerPool counter_{1, "quota-counts"};
 };

@@ -1,5 +1,7 @@
 #include "server/api/quotas/quota_ledger.h"
 
+#include <algorithm>
+
 #include "store/records/rules.h"
 
 namespace raftkv::server {
@@ -44,41 +46,39 @@ store::PrefixChanges QuotaLedger::NoGrowth() {
   return store::PrefixChanges(prefixes_);
 }
 
-uint64_t QuotaLedger::last_release() {
-  const MutexLock lock(&mutex_);
-  return last_release_;
-}
-
 QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth,
-                                          const store::PrefixChanges& gross, uint64_t measured_at,
-                                          bool is_final, Time now) {
-  Decision decision;
+                                          const store::PrefixChanges& most, bool is_final,
+                                          Time now) {
+  QuotaClaim claim;
+  bool must_wait = false;
   const MutexLock lock(&mutex_);
   FollowRules();
   // Backwards, so that the innermost of several full prefixes is named.
-  for (size_t i = growth.sums().size(); i-- > 0;) {
-    const store::KeysAndBytes sum = growth.sums()[i];
-    const store::KeysAndBytes added = gross.sums()[i];
-    if (added == store::KeysAndBytes()) continue;
-    const auto found = states_.find(growth.set().prefixes()[i]);
+  for (size_t i = most.sums().size(); i-- > 0;) {
+    if (most.sums()[i] == store::KeysAndBytes()) continue;
+    const auto found = states_.find(most.set().prefixes()[i]);
     if (found == states_.end()) continue;
-    QuotaState* const state = found->second.get();
-    Observe(state, now);
-    decision.verdict = std::max(decision.verdict, state->Judge(sum, added, measured_at));
-    if (decision.verdict == QuotaVerdict::kRefuse)
-      return {.verdict = QuotaVerdict::kRefuse,
-              .refusal = is_final ? state->Refuse(state->Counted(sum, added)) : Status()};
-    decision.claim.emplace_back(found->second, added);
+    const auto& [prefix, state] = *found;
+    Observe(state.get(), now);
+    const store::KeysAndBytes room = state->RoomFor(growth.sums()[i], most.sums()[i]);
+    const QuotaVerdict verdict = state->Judge(room);
+    if (verdict == QuotaVerdict::kRefuse)
+      return {.verdict = verdict, .refusal = is_final ? state->Refuse(room) : Status()};
+    must_wait |= verdict == QuotaVerdict::kWait;
+    claim.rooms.emplace_back(state, room);
+    if (room == most.sums()[i]) continue;
+    claim.bounds.push_back(
+        {prefix, static_cast<uint64_t>(room.keys), static_cast<uint64_t>(room.bytes)});
   }
-  if (decision.verdict == QuotaVerdict::kWait) decision.claim.clear();
-  for (const auto& [state, sum] : decision.claim) state->Reserve(sum);
-  return decision;
+  if (must_wait) return {.verdict = QuotaVerdict::kWait};
+  std::ranges::reverse(claim.bounds);
+  for (const auto& [state, room] : claim.rooms) state->Reserve(room);
+  return {.claim = std::move(claim)};
 }
 
 void QuotaLedger::Release(const QuotaClaim& claim) {
   const MutexLock lock(&mutex_);
-  ++last_release_;
-  for (const auto& [state, sum] : claim) state->Release(sum, last_release_);
+  for (const auto& [state, room] : claim.rooms) state->Release(room);
 }
 
 std::vector<QuotaLedger::News> QuotaLedger::Step(Time now) {

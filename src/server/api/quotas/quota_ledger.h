@@ -12,11 +12,16 @@
 #include "server/api/quotas/quota_state.h"
 #include "store/kv_store.h"
 #include "store/mvcc/prefix_set.h"
+#include "store/records/command.h"
 
 namespace raftkv::server {
 
 // Says how much room an admitted write holds under which quotas.
-using QuotaClaim = std::vector<std::pair<std::shared_ptr<QuotaState>, store::KeysAndBytes>>;
+struct QuotaClaim {
+  std::vector<std::pair<std::shared_ptr<QuotaState>, store::KeysAndBytes>> rooms;
+  // Those of the rooms that the write could outgrow, if other writes change what it finds.
+  std::vector<store::GrowthBound> bounds;
+};
 
 // Thread-safe. It has no clock, and never waits for the disk.
 class QuotaLedger {
@@ -38,11 +43,10 @@ class QuotaLedger {
 
   // Returns what collects a write's growth under the present quotas.
   store::PrefixChanges NoGrowth();
-  // Returns the number of the last release. Call it before a write is measured.
-  uint64_t last_release();
-  // Judges a write, as QuotaState::Judge does. Only a refusal that `is_final` is counted, and can close a prefix.
-  Decision Decide(const store::PrefixChanges& growth, const store::PrefixChanges& gross,
-                  uint64_t measured_at, bool is_final, Time now);
+  // Judges a write that adds `growth` now, and `most` in any state. Only a refusal that `is_final` is
+  // counted, and can close a prefix.
+  Decision Decide(const store::PrefixChanges& growth, const store::PrefixChanges& most,
+                  bool is_final, Time now);
   // Call this when the write has its result.
   void Release(const QuotaClaim& claim);
 
@@ -58,7 +62,6 @@ class QuotaLedger {
 
   Mutex mutex_;
   uint64_t stamp_ RAFTKV_GUARDED_BY(mutex_) = 0;
-  uint64_t last_release_ RAFTKV_GUARDED_BY(mutex_) = 0;
   std::map<std::string, std::shared_ptr<QuotaState>> states_ RAFTKV_GUARDED_BY(mutex_);
   std::shared_ptr<const store::PrefixSet> prefixes_ RAFTKV_GUARDED_BY(mutex_) =
       std::make_shared<const store::PrefixSet>(std::vector<std::string>());

@@ -31,8 +31,7 @@ void QuotaState::Limit::Observe(int64_t use) {
 
 void QuotaState::SetRule(const raftkvpb::Quota& quota) {
   // The use may have grown far beyond the limit while the quota was higher, or only warned.
-  if (quota.SerializeAsString() != rule_.SerializeAsString())
-    lowest_bytes_ = lowest_keys_ = std::nullopt;
+  if (quota.SerializeAsString() != rule_.SerializeAsString()) lowest_bytes_.reset();
   rule_ = quota;
   keys_.Set(quota.has_max_keys(), quota.max_keys());
   bytes_.Set(quota.has_max_bytes(), quota.max_bytes());
@@ -48,7 +47,6 @@ void QuotaState::Observe(const store::PrefixCounts::Count& count, Time now) {
     return;
   }
   counting_since_.reset();
-  lowest_keys_ = std::min(lowest_keys_.value_or(INT64_MAX), count.use.keys);
   lowest_bytes_ = std::min(lowest_bytes_.value_or(INT64_MAX), count.use.bytes);
   if (samples_.empty() || now - samples_.back().time >= kRateSpanMin)
     samples_.push_back({now, count.use});
@@ -62,33 +60,21 @@ bool QuotaState::Fits(store::KeysAndBytes use, store::KeysAndBytes growth) const
          use.bytes + growth.bytes <= bytes_.EndOfMargin(lowest_bytes_.value_or(count_.use.bytes));
 }
 
-store::KeysAndBytes QuotaState::Counted(store::KeysAndBytes growth,
-                                        store::KeysAndBytes gross) const {
-  const auto is_far_above = [](const Limit& limit, int64_t use, std::optional<int64_t> lowest) {
-    return limit.most && use > limit.EndOfMargin(lowest.value_or(use));
-  };
-  const bool is_far = is_far_above(keys_, count_.use.keys, lowest_keys_) ||
-                      is_far_above(bytes_, count_.use.bytes, lowest_bytes_);
-  return is_far ? gross : growth;
+QuotaVerdict QuotaState::Judge(store::KeysAndBytes growth) const {
+  if (rule_.warn_only() || OnlyGrowth(growth) == store::KeysAndBytes()) return QuotaVerdict::kAdmit;
+  if (!Fits(count_.use, growth)) return QuotaVerdict::kRefuse;
+  if (counting_since_ && now_ - *counting_since_ < kCountPatience) return QuotaVerdict::kWait;
+  return Fits(count_.use + in_progress_, growth) ? QuotaVerdict::kAdmit : QuotaVerdict::kWait;
 }
 
-QuotaVerdict QuotaState::Judge(store::KeysAndBytes growth, store::KeysAndBytes gross,
-                               uint64_t measured_at) const {
-  if (rule_.warn_only() || OnlyGrowth(gross) == store::KeysAndBytes()) return QuotaVerdict::kAdmit;
-  if (!Fits(count_.use, Counted(growth, gross))) return QuotaVerdict::kRefuse;
-  if (counting_since_ && now_ - *counting_since_ < kCountPatience) return QuotaVerdict::kWait;
-  if (Fits(count_.use + in_progress_, gross)) return QuotaVerdict::kAdmit;
-  const auto may_go = [&](const Limit& limit, int64_t store::KeysAndBytes::* of,
-                          std::optional<int64_t> lowest, uint64_t released_at) {
-    const int64_t use = count_.use.*of + in_progress_.*of;
-    if (limit.Takes(use, gross.*of)) return true;
-    if (in_progress_.*of == 0 && released_at <= measured_at) return true;
-    return growth.*of <= 0 && use + gross.*of <= limit.EndOfMargin(lowest.value_or(count_.use.*of));
-  };
-  return may_go(keys_, &store::KeysAndBytes::keys, lowest_keys_, keys_released_at_) &&
-                 may_go(bytes_, &store::KeysAndBytes::bytes, lowest_bytes_, bytes_released_at_)
-             ? QuotaVerdict::kAdmit
-             : QuotaVerdict::kWait;
+store::KeysAndBytes QuotaState::RoomFor(store::KeysAndBytes growth,
+                                        store::KeysAndBytes most) const {
+  const store::KeysAndBytes least = OnlyGrowth(growth);
+  for (const store::KeysAndBytes room :
+       {most, {least.keys, most.bytes}, {most.keys, least.bytes}}) {
+    if (Judge(room) == QuotaVerdict::kAdmit) return room;
+  }
+  return least;
 }
 
 // The use is not told, because the client may have no right to read the prefix.

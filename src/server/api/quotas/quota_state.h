@@ -14,7 +14,6 @@
 
 namespace raftkv::server {
 
-// From the best to the worst.
 enum class QuotaVerdict : uint8_t {
   kAdmit,
   kWait,  // it depends on writes in progress, or on a count that has just begun
@@ -43,24 +42,13 @@ class QuotaState {
   // Takes note of the present use. Call this before the functions below.
   void Observe(const store::PrefixCounts::Count& count, Time now);
 
-  // `gross` is the most that the write can add, whatever it finds to delete and whichever branch it
-  // takes. Both depend on other writes, so those that fit only by `growth` must together stay
-  // within the margin, or go one at a time.
-  // `measured_at` is the number of the last release before the write was measured.
-  QuotaVerdict Judge(store::KeysAndBytes growth, store::KeysAndBytes gross,
-                     uint64_t measured_at = UINT64_MAX) const;
-  QuotaVerdict Judge(store::KeysAndBytes growth) const { return Judge(growth, growth); }
-  // Returns which of the two counts. Writes at other members, or to keys outside the prefix, can still
-  // make `growth` wrong. So only `gross` counts once the use is a margin above the limit.
-  store::KeysAndBytes Counted(store::KeysAndBytes growth, store::KeysAndBytes gross) const;
+  QuotaVerdict Judge(store::KeysAndBytes growth) const;
+  // Returns the room to ask for, for a write that adds `growth` now, and `most` in any state. It is as
+  // near to `most` as fits at once, because the write fails if it needs more when it is applied.
+  store::KeysAndBytes RoomFor(store::KeysAndBytes growth, store::KeysAndBytes most) const;
   // Counts a write that is proposed, until it is released. It frees no room before it is applied.
   void Reserve(store::KeysAndBytes growth) { in_progress_ += OnlyGrowth(growth); }
-  // The numbers of releases must ascend.
-  void Release(store::KeysAndBytes growth, uint64_t number = 0) {
-    in_progress_ += -OnlyGrowth(growth);
-    if (growth.keys > 0) keys_released_at_ = number;
-    if (growth.bytes > 0) bytes_released_at_ = number;
-  }
+  void Release(store::KeysAndBytes growth) { in_progress_ += -OnlyGrowth(growth); }
   // Takes note that a write is refused, and returns the error for its client.
   Status Refuse(store::KeysAndBytes growth);
 
@@ -106,11 +94,7 @@ class QuotaState {
   std::optional<Time> counting_since_;
   // The lowest use so far. A quota that is set below the use has its margin above that.
   std::optional<int64_t> lowest_bytes_;
-  std::optional<int64_t> lowest_keys_;
   store::KeysAndBytes in_progress_;
-  // The numbers of the last releases of each.
-  uint64_t keys_released_at_ = 0;
-  uint64_t bytes_released_at_ = 0;
   uint64_t refused_ = 0;
   std::deque<Sample> samples_;  // the oldest first
   bool was_told_full_ = false;

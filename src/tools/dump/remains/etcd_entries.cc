@@ -78,6 +78,7 @@ TranslatedEntry TranslateEtcdEntry(const etcd::pb::Entry& entry, bool keeps_pass
                            const std::optional<store::Caller>& caller) {
     std::string payload = store::EncodeCommand(type, head.header().auth_revision(), {},
                                                body.SerializeAsString(), caller);
+    store::StampCommandRules(&payload, store::kFeatureLevel);
     if (!store::ValidateCommand(payload).ok()) return NoopFor(kUnknownEtcdRequest);
     return TranslatedEntry{EntryKind::kCommand, std::move(payload)};
   };

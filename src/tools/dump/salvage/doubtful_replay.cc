@@ -167,6 +167,7 @@ class DoubtfulReplay {
     RAFTKV_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(entry.bytes()));
     Step step(command);
     RAFTKV_RETURN_IF_ERROR(CheckKeys(&step));
+    RAFTKV_RETURN_IF_ERROR(CheckBounds(&step));
     RAFTKV_RETURN_IF_ERROR(CheckSession(&step));
     RAFTKV_RETURN_IF_ERROR(CheckLeasesOfPuts(&step));
     RAFTKV_RETURN_IF_ERROR(CheckEndOfLeases(&step));
@@ -174,12 +175,10 @@ class DoubtfulReplay {
     CheckSwitchOfAuth(&step);
     if (plan_.is_etcd) CheckAsEtcd(&step);
     if (step.is_skipped) entry.kind = EntryKind::kNoop;
-    if (!step.body.empty() || step.command.caller != command.caller) {
-      std::string payload =
-          store::EncodeCommand(command.type, command.request_id, command.session,
-                               step.body.empty() ? command.body : step.body, step.command.caller);
-      store::StampCommandTime(&payload, command.time_ms);
-      entry.payload = std::make_shared<const std::string>(std::move(payload));
+    if (!step.body.empty()) step.command.body = step.body;
+    if (!step.body.empty() || step.command.caller != command.caller ||
+        step.command.bounds != command.bounds) {
+      entry.payload = std::make_shared<const std::string>(store::EncodeCommand(step.command));
     }
     // The checks above read users and alarms without a flush.
     const bool is_urgent = command.type == CommandType::kAuth ||
@@ -320,6 +319,26 @@ class DoubtfulReplay {
       RAFTKV_RETURN_IF_ERROR(Flush());
       if (unknown.all) doubts_.DoubtRevisionsAfter(draft_->kv()->revision());
     }
+    return Status::Ok();
+  }
+
+  // What a write adds depends on the keys that it finds. Nearly every write stays within its bounds,
+  // so one whose keys are in doubt is applied without them.
+  Status CheckBounds(Step* step) {
+    if (step->command.bounds.empty()) return Status::Ok();
+    bool is_unknown = !step->depends_on.empty();
+    for (const auto* put : step->write.puts) {
+      RAFTKV_ASSIGN_OR_RETURN(const Unknown unknown, UnknownOfKey(put->key()));
+      is_unknown |= unknown.all || unknown.value;
+    }
+    for (const auto* request : step->write.deletes) {
+      RAFTKV_ASSIGN_OR_RETURN(const Unknown unknown,
+                              UnknownOf(request->key(), request->range_end()));
+      is_unknown |= unknown.all || unknown.value;
+    }
+    if (!is_unknown) return Status::Ok();
+    step->command.bounds.clear();
+    step->MayFailBy(step->depends_on.empty() ? "whether it fitted a quota" : step->depends_on);
     return Status::Ok();
   }
 

@@ -60,8 +60,9 @@ StatusOr<Change> ChangeOf(const wal::EntryView& entry, bool may_refuse) {
       parsed = parse(&change.put);
       const bool plain =
           !change.put.ignore_value() && !change.put.ignore_lease() && change.put.lease() == 0;
-      change.effect =
-          plain && !command.session.present() && !may_refuse ? Effect::kOne : Effect::kMaybe;
+      const bool may_do_nothing =
+          may_refuse || command.session.present() || !command.bounds.empty();
+      change.effect = plain && !may_do_nothing ? Effect::kOne : Effect::kMaybe;
       break;
     }
     case store::CommandType::kDeleteRange:
