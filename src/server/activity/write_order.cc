@@ -42,13 +42,29 @@ WritePlace::WritePlace(std::shared_ptr<WriteOrder> order) : order_(std::move(ord
 bool WritePlace::Defer(rpc::EventLoop* loop, std::function<void()> then) {
   const MutexLock lock(&order_->mutex_);
   if (stage_ != Stage::kQueued || queued_ == order_->queue_.begin()) return false;
-  *queued_ = {loop, std::move(then)};
+  queued_->loop = loop;
+  queued_->then = std::move(then);
   return true;
 }
 
 bool WritePlace::follows_unfinished() const {
   const MutexLock lock(&order_->mutex_);
   return order_->unfinished_ > 0;
+}
+
+Status WritePlace::CheckTurn() const {
+  if (!waiting_since_) return Status::Ok();
+  const MutexLock lock(&order_->mutex_);
+  if (stage_ != Stage::kQueued || !queued_->follows_timeout) return Status::Ok();
+  return {
+      Code::kUnavailable,
+      "raftkv: this write was not tried, because an earlier one on its connection has timed out"};
+}
+
+void WritePlace::TimeOut() {
+  const MutexLock lock(&order_->mutex_);
+  if (stage_ != Stage::kQueued) return;
+  for (WriteOrder::Queued& queued : order_->queue_) queued.follows_timeout = true;
 }
 
 void WritePlace::MoveOn(Stage stage) {

@@ -14,6 +14,7 @@
 #include <optional>
 
 #include "common/machine/mutex.h"
+#include "common/status.h"
 
 namespace raftkv::rpc {
 class EventLoop;
@@ -31,6 +32,7 @@ class WriteOrder {
   struct Queued {
     rpc::EventLoop* loop = nullptr;
     std::function<void()> then;  // null unless the write waits for nothing but its turn
+    bool follows_timeout = false;
   };
 
   // Runs the writes that are next and belong to `loop`, on that loop's thread.
@@ -65,6 +67,12 @@ class WritePlace {
   // Returns whether earlier writes are on their way to Raft, and may not be applied yet.
   bool follows_unfinished() const;
 
+  // Returns the error for a write that must not be tried, because of TimeOut. Call it when its turn has come.
+  Status CheckTurn() const;
+
+  // Call this before End if the write has waited in vain. Those that are queued behind it then fail too,
+  // because each would otherwise wait as long again, one after the other.
+  void TimeOut();
   // Call this once nothing that begins later can overtake the write.
   void LetNextGo() { MoveOn(Stage::kOnItsWay); }
   // Call this when the write has its result, or turns out to be a read. Idempotent.

@@ -28,7 +28,11 @@ void StreamCall::Finish(const Status& status) {
 }
 
 void ServerCall::Finish(const Status& status, google::protobuf::Message* response) {
-  context.EndWrite();
+  if (status.ok()) {
+    context.EndWrite();
+  } else {
+    context.EndFailedWrite(timer.start());
+  }
   memory.ReleaseRequest();
   if (memory.is_refused()) return RecordAndFinish(ErrTooManyRequests(), nullptr);
   RecordAndFinish(status, response);

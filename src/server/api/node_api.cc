@@ -89,6 +89,11 @@ Method NodeApi::Unary(std::string_view path, GatewayPaths gateway_paths, unsigne
         return;
       }
     }
+    if (Status turn = call->context.CheckTurn();
+        !turn.ok() && !IsRead(request, kind, call->context)) {
+      call->Finish(turn, nullptr);
+      return;
+    }
     if (SendsAway(health, call->context) && (use & kWhileStuck) == 0 &&
         !IsServedWhileStuck(request, health)) {
       call->Finish(RefusalWhileStuck(health, kind.changes, call->context), nullptr);

@@ -16,6 +16,14 @@ void ReleaseEachPieceWhenSent(const std::shared_ptr<UnsentAnswer>& token, Encode
   last = {last.get(), [last, token](const DeferredBytes*) {}};
 }
 
+void RequestContext::EndFailedWrite(std::chrono::steady_clock::time_point began) const {
+  // Every timeout of a write is longer, and every other refusal comes much sooner.
+  constexpr std::chrono::seconds kTimeoutMin{4};
+  if (write_place == nullptr) return;
+  if (std::chrono::steady_clock::now() - began >= kTimeoutMin) write_place->TimeOut();
+  write_place->End();
+}
+
 RequestContext ContextOnBehalfOf(const RequestContext& stream) {
   RequestContext context;
   context.requires_leader = stream.requires_leader;

@@ -82,10 +82,16 @@ struct RequestContext {
   // credentials. The calls that a service makes for this write inherit the flag with the context.
   bool ignored_credentials = false;
 
+  // Returns an error if the call is a write that has lost its turn (WritePlace::CheckTurn).
+  Status CheckTurn() const {
+    return write_place != nullptr ? write_place->CheckTurn() : Status::Ok();
+  }
   // Gives up the call's place among the writes of its connection.
   void EndWrite() const {
     if (write_place != nullptr) write_place->End();
   }
+  // Does the same for a write that has failed, and was served from `began` on.
+  void EndFailedWrite(std::chrono::steady_clock::time_point began) const;
   // Returns whose share of scarce things the call uses.
   Holder holder() const {
     if (client == nullptr) return {0, connection};

@@ -191,9 +191,8 @@ Status KeyHandlers::WriteKey(const httplib::Request& request, const Target& targ
     return InvalidArgument(
         "a write with a ttl can't have a session: each try gives the key its time");
   }
-  // The request's place among the writes of its connection is for the put, and not for the grant.
   RAFTKV_ASSIGN_OR_RETURN(const etcdserverpb::LeaseGrantResponse lease,
-                          GrantLease(target, CallerOf(request)));
+                          GrantLease(target, context));
   put.set_lease(lease.id());
   Status status = write();
   if (status.ok()) {
@@ -215,8 +214,14 @@ StatusOr<etcdserverpb::LeaseGrantResponse> KeyHandlers::GrantLease(
   if (ttl == 0) return InvalidArgument("ttl is a number of seconds from 1 up");
   etcdserverpb::LeaseGrantRequest grant;
   grant.set_ttl(ttl);
+  RAFTKV_RETURN_IF_ERROR(context.CheckTurn());
+  // The request's place among the writes of its connection is kept for the put.
+  RequestContext for_grant = context;
+  for_grant.write_place = nullptr;
+  const auto began = std::chrono::steady_clock::now();
   auto [status, answer] = Ask<etcdserverpb::LeaseGrantResponse>(
-      *methods_, "/etcdserverpb.Lease/LeaseGrant", std::move(grant), context);
+      *methods_, "/etcdserverpb.Lease/LeaseGrant", std::move(grant), std::move(for_grant));
+  if (!status.ok()) context.EndFailedWrite(began);
   RAFTKV_RETURN_IF_ERROR(status);
   return std::move(answer);
 }

@@ -96,7 +96,18 @@ void RequestShares::EndWrite(const Ticket& ticket, bool has_failed, Time now) {
 void RequestShares::Keep(const Ticket& ticket, ReplicaWrite write) {
   ++delayed_;
   Room& room = rooms_[ticket.claim.kind];
-  room.waiting.Push(ticket.claim.holder, room.window.CostOf(ticket.bytes), std::move(write));
+  Holder holder = ticket.claim.holder;
+  if (write.connection != 0) {
+    KeptOfConnection& kept = kept_[write.connection];
+    if (kept.writes++ == 0) kept.holder = holder;
+    holder = kept.holder;
+  }
+  room.waiting.Push(holder, room.window.CostOf(ticket.bytes), std::move(write));
+}
+
+void RequestShares::Unkeep(const ReplicaWrite& write) {
+  const auto kept = kept_.find(write.connection);
+  if (kept != kept_.end() && --kept->second.writes == 0) kept_.erase(kept);
 }
 
 std::optional<ReplicaWrite> RequestShares::NextWrite(Time now) {
@@ -105,6 +116,7 @@ std::optional<ReplicaWrite> RequestShares::NextWrite(Time now) {
     const uint64_t cost = room.waiting.front_cost();
     if (!room.window.HasRoomFor(cost)) continue;
     ReplicaWrite write = room.waiting.Pop();
+    Unkeep(write);
     write.deadline = std::max(write.deadline, room.last_success + timeout_);
     room.window.OnBegin(write.id, cost, now);
     return write;
@@ -121,6 +133,7 @@ std::vector<ReplicaWrite> RequestShares::TakeKept(bool takes_all, Time now) {
       return takes_all || (write.deadline <= now && (stands_still || has_left));
     };
     for (ReplicaWrite& write : room.waiting.TakeIf(is_over)) {
+      Unkeep(write);
       // It ends as all others do, with EndWrite.
       room.window.OnBegin(write.id, room.window.CostOf(write.command.size()), now);
       taken.push_back(std::move(write));

@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -155,6 +156,7 @@ class RequestShares {
   void Release(const Ticket& ticket);
   void ReleaseMemory(const Ticket& ticket);
   void Keep(const Ticket& ticket, ReplicaWrite write);
+  void Unkeep(const ReplicaWrite& write);
   std::vector<ReplicaWrite> TakeKept(bool takes_all, Time now);
 
   const RequestLimits limits_;
@@ -162,6 +164,13 @@ class RequestShares {
   MemoryBudget* const memory_;
   uint64_t bytes_limit_ = limits_.bytes_max;
   std::array<Room, Claim::kOwn> rooms_{Room(limits_.window), Room(limits_.window)};
+  // Several users may share a connection. The fair queue would let one overtake another, so all its kept
+  // writes wait as those of the user who was first.
+  struct KeptOfConnection {
+    Holder holder;
+    size_t writes = 0;
+  };
+  std::unordered_map<uint64_t, KeptOfConnection> kept_;  // by ReplicaWrite::connection
   uint64_t delayed_ = 0;
   uint64_t refused_ = 0;
 };

@@ -28,11 +28,16 @@ uint32_t CommonFeatureLevel(const Membership* membership, const store::KvStore& 
 void MemberRecord::UpdateFeatureLevel() {
   {
     const MutexLock lock(&level_mutex_);
-    // A member that replays its log from the start does not know the others' versions yet. It may
-    // lead all the same, and must not end a lease by rules that they can't apply.
-    const uint32_t highest =
-        store_->Members().empty() ? store::kFeatureLevelOfWholeLeases - 1 : store::kFeatureLevel;
-    member_->SetFeatureLevel(std::min(highest, LevelInUse(member_->status().membership.get())));
+    const std::shared_ptr<const Membership> membership = member_->status().membership;
+    LevelRise::Members members;
+    // They are counted first, so that none is counted whose level was not seen.
+    if (membership != nullptr) {
+      members.configured = membership->All().size();
+      for (const etcdserverpb::Member& member : store_->Members())
+        members.published += membership->Contains(NodeId(member.id())) ? 1 : 0;
+    }
+    members.common_level = LevelInUse(membership.get());
+    member_->SetFeatureLevel(level_rise_.Follow(members, executor_->Now()));
   }
   if (!options_.holds_upgrades && !has_finalized_) return;
   const std::vector<etcdserverpb::Member> published = store_->Members();

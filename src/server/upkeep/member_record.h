@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/machine/mutex.h"
+#include "server/upkeep/level_rise.h"
 #include "server/view/executor.h"
 #include "server/view/local_member.h"
 
@@ -79,6 +80,7 @@ class MemberRecord {
   Executor* const executor_;
   const store::KvStore* const store_;
   Mutex level_mutex_;  // so that an older level never overwrites a newer one
+  LevelRise level_rise_ RAFTKV_GUARDED_BY(level_mutex_);
   std::atomic<bool> catching_up_{false};
   std::atomic<bool> publishing_{false};
   std::atomic<bool> must_publish_{false};  // even if the record is unchanged

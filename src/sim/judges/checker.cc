@@ -464,6 +464,11 @@ void Checker::OnInstalled(const SimNode& node, const store::AppliedRecord& appli
   if (ghost.term != applied.position.term) Fail(node, "a snapshot is of another log");
 }
 
+void Checker::OnOvertaken(const SimNode& node, uint64_t request) {
+  Fail(node,
+       "request " + std::to_string(request) + " was applied after a later write of its connection");
+}
+
 void Checker::NeverApplied(const std::string& value) {
   if (applied_values_.contains(value)) {
     throw Violation("the value " + value + " was called dropped, but had been applied");

@@ -81,6 +81,7 @@ class Checker : public NodeObserver {
   void OnInterrupted(const SimNode& node, const std::vector<Entry>& entries,
                      const std::vector<store::ApplyResult>& results) override;
   void OnInstalled(const SimNode& node, const store::AppliedRecord& applied) override;
+  void OnOvertaken(const SimNode& node, uint64_t request) override;
   void AfterInput(const SimNode& node) override;
 
   // Takes the results of an interrupted batch, if a start shows that the member had applied it.

@@ -284,11 +284,16 @@ void SimNode::Write(uint64_t request, std::string command) {
   write.deadline = Deadline();
   const auto type = store::DecodeCommand(write.command)->type;
   server::RequestShares* const shares = process_->shares.get();
-  const auto claim = server::Claim::ForWrite(type, HolderOf(request % kConnections));
+  const auto claim = server::Claim::ForWrite(type, HolderOf(1 + request % kConnections));
   const auto ticket =
       shares->AdmitWrite(server::RequestShares::TakeMemory(NoMemoryLimit(), claim, write));
   if (!ticket) return RefuseForLoad(request);
-  write.done = [this, request, shares, ticket](store::ApplyResult&& result) {
+  uint64_t* const last_applied = &process_->last_write_applied[claim.holder.connection];
+  write.done = [this, request, shares, ticket, last_applied,
+                number = ++process_->writes_taken](store::ApplyResult&& result) {
+    const bool is_ordered = result.status.ok() && ticket->claim.kind == server::Claim::kClient;
+    if (is_ordered && std::exchange(*last_applied, number) > number)
+      observer_->OnOvertaken(*this, request);
     shares->EndWrite(*ticket, /*has_failed=*/!result.status.ok(), SteadyNow());
     GiveResult(request, result);
   };

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -106,6 +107,8 @@ class NodeObserver {
   virtual void OnInterrupted(const SimNode&, const std::vector<Entry>&,
                              const std::vector<store::ApplyResult>&) {}
   virtual void OnInstalled(const SimNode&, const store::AppliedRecord&) {}
+  // A write was applied after a later one of its connection.
+  virtual void OnOvertaken(const SimNode&, uint64_t /*request*/) {}
   virtual void AfterInput(const SimNode&) {}
 };
 
@@ -287,6 +290,8 @@ class SimNode : private server::ReplicaIo {
     store::AppliedRecord applied;  // as of the last EndApply
     std::function<bool()> has_room;
     std::set<NodeId> removed_members;
+    uint64_t writes_taken = 0;
+    std::map<uint64_t, uint64_t> last_write_applied;  // by connection, as a count of `writes_taken`
     uint64_t bytes_applied = 0;
     uint32_t feature_level = store::kFeatureLevel;
     bool is_removed = false;

@@ -157,7 +157,6 @@ def test_a_waiter_whose_lease_ends_does_not_get_the_lock(client, locks, name):
     assert (waiting.code(), waiting.details()) == (Code.UNKNOWN, "mutex: session is expired")
 
 
-@raftkv_only  # etcd says that it was elected
 @raftkv_only
 @pytest.mark.journey
 @pytest.mark.parametrize("limit", [256 << 20, 4 << 30])
@@ -169,11 +168,13 @@ def test_the_leader_is_named_under_a_memory_limit(make_cluster, name, limit):
         elections.Proclaim(leader=leader, value=value)
         named = elections.Leader(name=name).kv
         assert (named.key, named.value) == (leader.key, value)
-        assert gateway.get(node, "/v3/election/leader", {"name": gateway.b64(name)})["kv"]["value"] == gateway.b64(value)
+        as_json = gateway.get(node, "/v3/election/leader", {"name": gateway.b64(name)})
+        assert as_json["kv"]["value"] == gateway.b64(value)
     elections.Resign(leader=leader)
     fails("election: no leader", elections.Leader, name=name)
 
 
+@raftkv_only  # etcd says that it was elected
 def test_a_campaigner_whose_lease_ends_is_not_elected(client, elections, name):
     first = elections.Campaign(name=name, lease=grant(client), value=b"a").leader
     lease = grant(client)

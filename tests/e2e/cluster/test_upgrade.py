@@ -226,6 +226,30 @@ def test_leases_and_quotas_work_beside_a_member_that_knows_no_bounds(make_cluste
 
 
 @pytest.mark.deadline(1500)
+def test_the_last_older_member_is_healed_while_leases_end(make_cluster):
+    cluster = make_cluster(3, **STEADY)
+    for node in cluster.nodes:
+        node.binary = raftkvd_of(BEFORE_BOUNDS)
+    new, _, old = cluster.start().nodes
+    wait_until(lambda: all(member.name for member in new.client.members().members), "all have published")
+    for node in cluster.others(old):
+        node.stop()
+        node.binary = None
+        node.start().wait_ready()
+    old.kill()
+    shutil.rmtree(old.data_dir)
+    old.start(heal="true")
+
+    def end_a_lease_and_look():
+        attempt(lambda: Leases(new.client).revoke(Leases(new.client).grant(600).ID))
+        assert old.running and new.metric("raftkv_feature_level") == HELD_LEVELS[BEFORE_BOUNDS]
+        return old.ready()
+
+    wait_until(end_a_lease_and_look, f"{old} is healed", 60)
+    cluster.assert_same_contents()
+
+
+@pytest.mark.deadline(1500)
 def test_a_lease_that_an_older_version_ended_in_parts_is_restored_so(make_cluster, tmp_path):
     place = tmp_path / "backup"
     [node] = make_cluster(1, backup_to=place, **{**QUICK, "backup_full_every": "24h"}, **STEADY).nodes

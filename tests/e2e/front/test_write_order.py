@@ -5,7 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import auth
-from harness.client import op_delete, op_put, rpc
+from harness.client import op_delete, op_put, op_range, rpc
+from harness.cluster import STEADY
 from harness.gateway import b64
 from harness.raw_grpc import prefix as length_prefix
 from harness.tools import raftkvctl, run_raftkvctl
@@ -154,10 +155,29 @@ def test_writes_that_fail_early_or_only_read_hold_up_no_others(single):
     assert [root.get(b"aa", revision=start + 1 + number) for number in range(10)] == numbers(10)
 
 
+@pytest.mark.parametrize("protocol, outcome", [("grpc", "not-applied"), ("ttl", '"code":"unavailable"')])
+def test_writes_behind_one_that_times_out_fail_with_it(make_cluster, protocol, outcome):
+    cluster = make_cluster(3, **STEADY).start()
+    node = cluster.leader()
+    node.client.put(b"q/k", b"first")
+    raftkvctl([node], "quota", "set", "q/", "--keys=1")
+    for other in cluster.others(node):
+        other.kill()
+    with Pipeline(node) as pipeline:
+        pipeline.socket.settimeout(60)
+        sent = [pipeline.put(protocol, b"q/k", value) for value in numbers(20)]
+        read = pipeline.grpc("Txn", rpc.TxnRequest(success=[op_range(b"q/k", serializable=True)]))
+        first, *others = map(pipeline.reply, sent)
+        assert b"first" in pipeline.reply(read).body
+    assert "not tried" not in str(first)
+    assert all("not tried" in str(reply) and outcome in str(reply) for reply in others)
+
+
 @pytest.mark.parametrize("change", ["move-leader", "kill"])
 def test_writes_keep_their_order_when_the_leader_changes(make_cluster, change):
     cluster = make_cluster(3, heartbeat_ms=50, election_ms=500).start()
     node = cluster.follower()
+    first_term = node.status().raftTerm
 
     def change_leader():
         for _ in range(4):
@@ -177,4 +197,6 @@ def test_writes_keep_their_order_when_the_leader_changes(make_cluster, change):
         changing.result()
         replies = [pipeline.reply(stream) for stream in sent]
     revisions = [rpc.PutResponse.FromString(reply.body[5:]).header.revision for reply in replies if reply.body]
-    assert revisions and revisions == sorted(revisions)
+    assert revisions == sorted(revisions)
+    # Writes fail only where this member itself has led for a while, or a busy machine makes them time out.
+    assert len(revisions) > len(sent) / 2 and node.status().raftTerm > first_term

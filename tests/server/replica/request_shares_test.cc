@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace raftkv::server {
 namespace {
@@ -241,6 +242,30 @@ TEST(RequestShares, ALongBurstIsWorkedOffUnlessItsClientHasLeft) {
   log.has_left = true;
   EXPECT_GT(log.shares().TakeExpired(log.now).size(), 1000U);
   EXPECT_FALSE(log.shares().has_waiting_writes());
+}
+
+TEST(RequestShares, AQuietUserOvertakesABusyOneOnlyOnAnotherConnection) {
+  RequestShares shares({}, kShareTimeout, NoMemoryLimit());
+  const RequestShares::Time now{std::chrono::hours(1)};
+  std::map<uint64_t, RequestShares::Ticket> tickets;
+  std::vector<uint64_t> begun;
+  const auto send = [&](uint64_t id, Holder holder, size_t bytes) {
+    ReplicaWrite write{.id = id, .command = std::string(bytes, 'x')};
+    const Claim claim{Claim::kClient, holder};
+    tickets[id] = *shares.AdmitWrite(RequestShares::TakeMemory(NoMemoryLimit(), claim, write));
+    if (shares.BeginOrKeep(tickets[id], &write, now)) begun.push_back(id);
+  };
+  for (uint64_t id = 1; id <= 8; ++id) send(id, {.client = 1, .connection = 1}, 1 << 20);
+  send(9, {.client = 2, .connection = 1}, 10);
+  send(10, {.client = 2, .connection = 2}, 10);
+  for (size_t ended = 0; ended < begun.size(); ++ended) {
+    shares.EndWrite(tickets[begun[ended]], /*has_failed=*/false, now);
+    while (const auto next = shares.NextWrite(now)) begun.push_back(next->id);
+  }
+  ASSERT_EQ(begun.size(), 10u);
+  EXPECT_EQ(begun.back(), 9u);
+  std::erase(begun, 10u);
+  EXPECT_TRUE(std::ranges::is_sorted(begun));
 }
 
 }  // namespace

@@ -37,8 +37,9 @@ struct QuotaGuard::Check : std::enable_shared_from_this<Check> {
   size_t request_bytes = 0;
   RequestContext context;
   Clock::time_point began = Clock::now();
-  Clock::time_point arrived =
-      began;  // earlier, if it has waited for other writes of its connection
+  // This is earlier if the write has waited for others of its connection.
+  Clock::time_point arrived = began;
+  bool leader_takes_bounds = true;
   // These describe the last look.
   bool may_have_bounds = false;
   bool had_caught_up = false;
@@ -66,6 +67,9 @@ struct QuotaGuard::CheckOf final : Check {
                                                                     Response&& response) {
       guard->ledger_.Release(claim);
       if (status.reason() == Reason::kQuotaExceeded) return guard->LookAgain(self, {});
+      // The leader may know of an older member that this one does not.
+      leader_takes_bounds = claim.bounds.empty() || status != ErrMembersTooOld();
+      if (!leader_takes_bounds) return guard->LookAgain(self, {});
       done(std::move(status), std::move(response));
     };
     guard->path_->Submit<Response>(type, request, context, on_result, claim.bounds);
@@ -128,7 +132,8 @@ void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
   const WritePlace* const place = check->context.write_place.get();
   check->missed_earlier_writes = place != nullptr && place->follows_unfinished();
   check->had_caught_up = check->arrived <= caught_up_to_.load();
-  check->may_have_bounds = path_->feature_level() >= store::kFeatureLevelOfBounds;
+  check->may_have_bounds =
+      check->leader_takes_bounds && path_->feature_level() >= store::kFeatureLevelOfBounds;
   const auto measure = [this, check](const store::MayGoOn& may_go_on) -> Status {
     store::PrefixChanges* const growth = &check->growth.emplace(ledger_.NoGrowth());
     store::PrefixChanges* const most = &check->most.emplace(*growth);
