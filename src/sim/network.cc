@@ -108,6 +108,12 @@ void Network::Send(Host* from, Host* to, Packet packet) {
   const bool is_forward = std::holds_alternative<ForwardedWrites>(packet.body);
   Letter letter{from, to, to->cluster(), std::move(packet)};
   uint64_t delay = DelayOf(letter);
+  if (is_forward) {
+    ForwardStream& stream = forwards_[{from, to}];
+    letter.number = ++stream.sent;
+    stream.arrives_at = std::max(stream.arrives_at, world_->now() + delay);
+    delay = stream.arrives_at - world_->now();
+  }
   if (world_->is_calm) return Deliver(delay, std::move(letter));
   ReleaseHeld(letter);
   if (HoldBack(letter)) return;
@@ -141,6 +147,12 @@ void Network::Deliver(uint64_t delay_us, Letter letter) {
         !Reaches(letter.from, to))
       return;
     if (to->is_paused()) return Deliver(to->paused_until - world_->now(), std::move(letter));
+    if (const auto* writes = std::get_if<ForwardedWrites>(&letter.packet.body)) {
+      // PeerService drops late writes. Those of other terms pass here, to test that the replica refuses them.
+      uint64_t& delivered = forwards_[{letter.from, to}].delivered[writes->bound_to];
+      if (letter.number < delivered) return;
+      delivered = letter.number;
+    }
     Record(letter);
     to->Do([&] { to->scheduler().Receive(std::move(letter.packet)); });
   });

@@ -1,6 +1,7 @@
 // Carries messages between the simulated machines.
 #pragma once
 
+#include <map>
 #include <set>
 #include <utility>
 #include <vector>
@@ -37,6 +38,13 @@ class Network {
     Host* to;
     const Cluster* cluster;
     Packet packet;
+    uint64_t number = 0;  // of forwarded writes, which are numbered as they are sent
+  };
+  // Forwarded writes travel on one stream, in order. A late one is from a stream that was given up.
+  struct ForwardStream {
+    uint64_t sent = 0;
+    uint64_t arrives_at = 0;             // the last one that is not late
+    std::map<Term, uint64_t> delivered;  // the highest number, by the term that they are bound to
   };
 
   uint64_t DelayOf(const Letter& letter);
@@ -48,6 +56,7 @@ class Network {
   World* const world_;
   std::set<std::pair<const Host*, const Host*>> cut_;
   std::vector<Letter> held_;
+  std::map<std::pair<const Host*, const Host*>, ForwardStream> forwards_;
   uint64_t flaky_until_ = 0;
   uint64_t narrow_link_free_at_ = 0;
 };

@@ -173,6 +173,27 @@ TEST_P(TransportTest, ForwardIsRefusedWithoutAConnection) {
   EXPECT_EQ(b.inbox.frames()[1].forward().payloads_size(), 2);
 }
 
+TEST_P(TransportTest, WritesOnAnOlderStreamAreDroppedOnceANewerOneHasForwarded) {
+  Receiver b(kCluster, 0, kPeerB, GetParam());
+  size_t frames = 0;
+  const auto forward_on = [&](Transport* a, const char* write) {
+    a->Send(Beat(1));
+    ASSERT_TRUE(Eventually([&] { return a->Forward(kPeerB, {write}); }));
+    ASSERT_TRUE(b.inbox.WaitFor(frames += 2));
+  };
+  Transport older(kCluster, kPeerA, Members(b.port()), loop_.get());
+  forward_on(&older, "first");
+  Transport newer(kCluster, kPeerA, Members(b.port()), loop_.get());
+  forward_on(&newer, "third");
+  ASSERT_TRUE(older.Forward(kPeerB, {"second"}));
+  // Entries take the same link, so they arrive after the write.
+  raft::AppendRequest append;
+  append.entries.push_back({Index(1), Term(3), EntryKind::kNoop, nullptr});
+  older.Send(std::vector<raft::Message>{{kPeerA, kPeerB, Term(3), append}});
+  ASSERT_TRUE(b.inbox.WaitFor(frames + 1));
+  EXPECT_FALSE(b.inbox.frames()[frames].has_forward());
+}
+
 TEST_P(TransportTest, StoppingWithAPeerThatIsNotThereDoesNotHang) {
   Transport a(kCluster, kPeerA, Members(1), loop_.get());  // nobody listens on port 1
   a.Send(Beat(1));

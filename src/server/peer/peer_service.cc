@@ -128,8 +128,8 @@ class PeerService::Reader final : public ServerStream<peer::v1::FrameBatch, peer
       std::lock_guard lock(mutex_);
       if (finished_) return;  // what a removed member says is not heard
     }
-    service_->handlers_.on_bytes(from, batch_.ByteSizeLong());
-    service_->handlers_.on_batch(from, std::move(batch_));
+    const size_t bytes = batch_.ByteSizeLong();
+    service_->Deliver(*this, bytes, std::move(batch_));
     batch_.Clear();
     std::lock_guard lock(mutex_);
     if (!finished_) StartRead(&batch_);
@@ -195,8 +195,7 @@ class PeerService::LoopReader final : public rpc::Stream,
   void OnMessage(std::string message) override {
     peer::v1::FrameBatch batch;
     if (batch.ParseFromString(message)) {
-      service_->handlers_.on_bytes(from, message.size());
-      service_->handlers_.on_batch(from, std::move(batch));
+      service_->Deliver(*this, message.size(), std::move(batch));
     } else {
       Finish({grpc::StatusCode::INTERNAL, "not a FrameBatch"});
     }
@@ -308,8 +307,25 @@ grpc::Status PeerService::Admit(const PeerCaller& caller,
   std::lock_guard lock(mutex_);
   // It may have been removed since it was checked, and SetMembers looks only once.
   if (check_.IsRemoved(caller.from)) return RemovedRefusal(caller.from);
+  stream->number = ++streams_admitted_;
   streams_.insert(stream);
   return grpc::Status::OK;
+}
+
+// What a member had sent on a stream that it gave up can still arrive. Writes are dropped then, because
+// they would overwrite those that it has forwarded since. They time out, like any that are lost.
+void PeerService::Deliver(const OpenStream& stream, size_t bytes, peer::v1::FrameBatch&& batch) {
+  handlers_.on_bytes(stream.from, bytes);
+  auto& frames = *batch.mutable_frames();
+  const auto is_forward = [](const peer::v1::Frame& frame) { return frame.has_forward(); };
+  if (std::any_of(frames.begin(), frames.end(), is_forward)) {
+    std::lock_guard lock(mutex_);
+    uint64_t& newest = forwarding_streams_[stream.from];
+    newest = std::max(newest, stream.number);
+    if (stream.number < newest)
+      frames.erase(std::remove_if(frames.begin(), frames.end(), is_forward), frames.end());
+  }
+  handlers_.on_batch(stream.from, std::move(batch));
 }
 
 void PeerService::Forget(const OpenStream* stream) {

@@ -4,6 +4,7 @@
 #include <grpcpp/generic/async_generic_service.h>
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -111,6 +112,7 @@ class PeerService {
     virtual void End(const grpc::Status& status) = 0;
 
     NodeId from;
+    uint64_t number = 0;  // streams are numbered as they are admitted
   };
   class Reader;
   class LoopReader;
@@ -128,6 +130,7 @@ class PeerService {
   // Accepts or refuses a new stream. Call Forget when an accepted stream has ended.
   grpc::Status Admit(const PeerCaller& caller, const std::shared_ptr<OpenStream>& stream);
   void Forget(const OpenStream* stream);
+  void Deliver(const OpenStream& stream, size_t bytes, peer::v1::FrameBatch&& batch);
 
   const PeerHandlers handlers_;
   CallerCheck check_;
@@ -141,6 +144,8 @@ class PeerService {
 
   std::mutex mutex_;
   std::set<std::shared_ptr<OpenStream>> streams_;
+  uint64_t streams_admitted_ = 0;
+  std::map<NodeId, uint64_t> forwarding_streams_;  // each member's newest that has forwarded writes
 };
 
 }  // namespace raftkv::server

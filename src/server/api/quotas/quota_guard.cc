@@ -67,8 +67,9 @@ struct QuotaGuard::CheckOf final : Check {
                                                                     Response&& response) {
       guard->ledger_.Release(claim);
       if (status.reason() == Reason::kQuotaExceeded) return guard->LookAgain(self, {});
-      // The leader may know of an older member that this one does not.
-      leader_takes_bounds = claim.bounds.empty() || status != ErrMembersTooOld();
+      // The leader refuses bounds with this code if it knows of an older member. Any other refusal with
+      // it comes again without them.
+      leader_takes_bounds = claim.bounds.empty() || status.code() != Code::kFailedPrecondition;
       if (!leader_takes_bounds) return guard->LookAgain(self, {});
       done(std::move(status), std::move(response));
     };
