@@ -247,6 +247,9 @@ void SimNode::Send(const std::vector<raft::Message>& messages) {
 // Now and then the stream to the leader is down, and the sender knows.
 bool SimNode::Forward(NodeId leader, Term bound_to, std::vector<std::string> commands) {
   if (!options_.is_timed && rng_.Percent(10)) return false;
+  for (const std::string& command : commands) {
+    if (bound_to.none()) process_->unbound_writes.insert(store::CommandRequestId(command));
+  }
   process_->outbox.push_back({id_, leader, ForwardedWrites{bound_to, std::move(commands)}});
   return true;
 }
@@ -288,12 +291,14 @@ void SimNode::Write(uint64_t request, std::string command) {
   const auto ticket =
       shares->AdmitWrite(server::RequestShares::TakeMemory(NoMemoryLimit(), claim, write));
   if (!ticket) return RefuseForLoad(request);
-  uint64_t* const last_applied = &process_->last_write_applied[claim.holder.connection];
-  write.done = [this, request, shares, ticket, last_applied,
+  write.done = [this, request, shares, ticket, id = write.id, process = &*process_,
                 number = ++process_->writes_taken](store::ApplyResult&& result) {
-    const bool is_ordered = result.status.ok() && ticket->claim.kind == server::Claim::kClient;
-    if (is_ordered && std::exchange(*last_applied, number) > number)
-      observer_->OnOvertaken(*this, request);
+    const bool is_unbound = process->unbound_writes.erase(id) > 0;
+    if (result.status.ok() && ticket->claim.kind == server::Claim::kClient) {
+      uint64_t& last = process->last_write_applied[ticket->claim.holder.connection];
+      if (last > number && !is_unbound) observer_->OnOvertaken(*this, request);
+      last = std::max(last, number);
+    }
     shares->EndWrite(*ticket, /*has_failed=*/!result.status.ok(), SteadyNow());
     GiveResult(request, result);
   };

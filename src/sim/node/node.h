@@ -292,6 +292,8 @@ class SimNode : private server::ReplicaIo {
     std::set<NodeId> removed_members;
     uint64_t writes_taken = 0;
     std::map<uint64_t, uint64_t> last_write_applied;  // by connection, as a count of `writes_taken`
+    // Writes that were forwarded as to an older version, which may propose them at any later time.
+    std::set<uint64_t> unbound_writes;
     uint64_t bytes_applied = 0;
     uint32_t feature_level = store::kFeatureLevel;
     bool is_removed = false;
