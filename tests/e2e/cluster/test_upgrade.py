@@ -198,12 +198,19 @@ def test_a_held_upgrade_is_finalized_only_when_all_members_run_the_new_version(m
     assert [node.metric("raftkv_upgrade_held") for node in cluster.nodes] == [0, 0, 0]
 
 
-@pytest.mark.deadline(1500)
-def test_leases_and_quotas_work_beside_a_member_that_knows_no_bounds(make_cluster):
+def start_before_bounds(make_cluster):
     cluster = make_cluster(3, **STEADY)
     for node in cluster.nodes:
         node.binary = raftkvd_of(BEFORE_BOUNDS)
-    new, _, old = cluster.start().nodes
+    client = cluster.start().leader().client
+    wait_until(lambda: all(member.name for member in client.members().members), "all have published")
+    return cluster
+
+
+@pytest.mark.deadline(1500)
+def test_leases_and_quotas_work_beside_a_member_that_knows_no_bounds(make_cluster):
+    cluster = start_before_bounds(make_cluster)
+    new, _, old = cluster.nodes
     new.client.put(b"q/old", b"v")
     raftkvctl([new], "quota", "set", "q/", "--keys=1")
     Leases(new.client).grant(600, 1)
@@ -227,11 +234,8 @@ def test_leases_and_quotas_work_beside_a_member_that_knows_no_bounds(make_cluste
 
 @pytest.mark.deadline(1500)
 def test_the_last_older_member_is_healed_while_leases_end(make_cluster):
-    cluster = make_cluster(3, **STEADY)
-    for node in cluster.nodes:
-        node.binary = raftkvd_of(BEFORE_BOUNDS)
-    new, _, old = cluster.start().nodes
-    wait_until(lambda: all(member.name for member in new.client.members().members), "all have published")
+    cluster = start_before_bounds(make_cluster)
+    new, _, old = cluster.nodes
     for node in cluster.others(old):
         node.stop()
         node.binary = None
