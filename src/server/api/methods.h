@@ -167,8 +167,8 @@ const Method* FindMethod(const Methods& methods, std::string_view path);
 // answer, once, on one of the method's threads, and must not block. The path must be in the table.
 // `Request` and `Response` must be the method's types.
 //
-// The answer is whole, unless the caller gives `keys` and reads them too. It never goes where the
-// front end wants the answer to the call that `context` came from.
+// `done` gets the whole response, even if `context` is that of a call whose front end takes the keys
+// apart from it. A caller that wants them encoded apart passes `keys`, and must read them there.
 template <typename Response, typename Request>
 void Call(const Methods& methods, std::string_view path, Request request, RequestContext context,
           Done<Response> done, store::EncodedKeys* keys = nullptr) {

@@ -17,7 +17,7 @@ void ReleaseEachPieceWhenSent(const std::shared_ptr<UnsentAnswer>& token, Encode
 }
 
 void RequestContext::EndFailedWrite(std::chrono::steady_clock::time_point began) const {
-  // Every timeout of a write is longer, and every other refusal comes much sooner.
+  // This is below every timeout of a write. Any other failure that takes this long counts as one too.
   constexpr std::chrono::seconds kTimeoutMin{4};
   if (write_place == nullptr) return;
   if (std::chrono::steady_clock::now() - began >= kTimeoutMin) write_place->TimeOut();

@@ -164,8 +164,8 @@ class RequestShares {
   MemoryBudget* const memory_;
   uint64_t bytes_limit_ = limits_.bytes_max;
   std::array<Room, Claim::kOwn> rooms_{Room(limits_.window), Room(limits_.window)};
-  // Several users may share a connection. The fair queue would let one overtake another, so all its kept
-  // writes wait as those of the user who was first.
+  // Several users may share a connection. The fair queue would let one overtake another, so a
+  // connection's kept writes all queue under the user of the first one.
   struct KeptOfConnection {
     Holder holder;
     size_t writes = 0;

@@ -30,7 +30,7 @@ void MemberRecord::UpdateFeatureLevel() {
     const MutexLock lock(&level_mutex_);
     const std::shared_ptr<const Membership> membership = member_->status().membership;
     LevelRise::Members members;
-    // They are counted first, so that none is counted whose level was not seen.
+    // Count before reading the level. Otherwise a member that publishes in between would count without its level.
     if (membership != nullptr) {
       members.configured = membership->All().size();
       for (const etcdserverpb::Member& member : store_->Members())

@@ -67,8 +67,8 @@ struct QuotaGuard::CheckOf final : Check {
                                                                     Response&& response) {
       guard->ledger_.Release(claim);
       if (status.reason() == Reason::kQuotaExceeded) return guard->LookAgain(self, {});
-      // The leader refuses bounds with this code if it knows of an older member. Any other refusal with
-      // it comes again without them.
+      // A leader that knows of an older member refuses bounds with this code, so try without them. If the
+      // code had another cause, that try fails too.
       leader_takes_bounds = claim.bounds.empty() || status.code() != Code::kFailedPrecondition;
       if (!leader_takes_bounds) return guard->LookAgain(self, {});
       done(std::move(status), std::move(response));
@@ -180,7 +180,7 @@ void QuotaGuard::CatchUpAndLook(const std::shared_ptr<Check>& check) {
   EnterPhase(check->context.trace, Phase::kReadIndex);
   const auto look_again = [this, check, asked = Clock::now()](Status status) {
     if (!status.ok()) return check->Fail(std::move(status));
-    // This also serves the writes that wait behind this one. A race can only cost another barrier.
+    // Writes that arrived before `asked` now need no barrier of their own. A race only costs them one.
     caught_up_to_ = std::max(caught_up_to_.load(), asked);
     Look(check);
   };
