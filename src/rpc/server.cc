@@ -82,8 +82,7 @@ class Server::Client final : public EventLoop::Socket {
     is_to_flush_ = false;
     // The buffers that make a few clients fast would take ten times what is counted for each.
     const MemoryBudget& memory = server_->memory();
-    connection_.KeepBuffers(!memory.is_limited() ||
-                            memory.used(MemoryBudget::kClients) < memory.limit_bytes() / 256);
+    connection_.KeepBuffers(memory.used(MemoryBudget::kClients) < memory.limit_bytes() / 256);
     if (!connection_.Send()) {
       server_->Remove(this);
       return;
@@ -105,7 +104,6 @@ class Server::Client final : public EventLoop::Socket {
 
   bool HasRoomFor(size_t bytes) {
     MemoryBudget& memory = *server_->group_->memory;
-    if (!memory.is_limited()) return true;
     if (caller_ != nullptr) buffers_.SetHolder(caller_->holder);
     CountBuffered();
     // Half, because a message is copied when it is decoded, and its buffer grows ahead of it.
@@ -231,7 +229,7 @@ void Server::RemoveLargestIfFull() {
       "closed the connection of {}: unfinished requests and unread answers take too much memory, "
       "and it had the most ({} bytes)",
       largest->address(), largest->buffered_bytes());
-  if (group_->memory->is_limited()) group_->memory->CountRefusal(MemoryBudget::kConnections);
+  group_->memory->CountRefusal(MemoryBudget::kConnections);
   Remove(largest);
 }
 

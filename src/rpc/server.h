@@ -39,7 +39,7 @@ struct Caller {
 // Holds what the servers of one port share, each of which has its own loop.
 struct ServerGroup {
   size_t servers = 1;
-  MemoryBudget* memory = NoMemoryLimit();
+  MemoryBudget* memory = StandaloneBudget();
   std::atomic<size_t> buffered_bytes{0};
 };
 

@@ -162,7 +162,9 @@ MaintenanceWork App::MakeMaintenanceWork() {
     return housekeeping_->backups().Send(
         request, [&](std::string_view piece) { return stopping_ ? ErrStopped() : write(piece); });
   };
-  work.room_bytes = [this] { return housekeeping_->jobs().space().room_bytes(); };
+  work.size_limit = [this](uint64_t bytes) {
+    return housekeeping_->jobs().space().SizeLimit(bytes);
+  };
   return work;
 }
 

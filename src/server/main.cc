@@ -57,8 +57,7 @@ int Main(int argc, char** argv, StopSignals* signals) {
   SetUpLogging(parsed->options.log_level, parsed->options.log_format);
   for (const std::string& warning : parsed->warnings) LogWarning("{}", warning);
   for (const std::string& note : parsed->notes) LogInfo("{}", note);
-  if (const uint64_t limit = parsed->options.FirstMemoryPlan().limit_bytes; limit != 0)
-    ReturnFreeMemorySoon(limit);
+  ReturnFreeMemorySoon(parsed->options.FirstMemoryPlan().limit_bytes);
   return RunNode(parsed->options, signals);
 }
 

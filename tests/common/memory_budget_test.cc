@@ -9,7 +9,7 @@
 namespace raftkv {
 namespace {
 
-TEST(MemoryBudget, WithoutALimitNothingShrinks) {
+TEST(MemoryBudget, OnALargeMachineNothingShrinks) {
   const MemoryBudget budget;
   EXPECT_EQ(budget.ForBuffer(64 << 20), 64u << 20);
   EXPECT_FALSE(budget.IsShort());

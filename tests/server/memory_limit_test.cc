@@ -28,10 +28,11 @@ class MemoryLimitTest : public DirectoryFixture {
 };
 
 TEST_F(MemoryLimitTest, TakesTheLowestLimitOfTheGroupsAboveTheProcess) {
-  EXPECT_EQ(MemoryLimitBytes(dir_), std::nullopt);
+  const uint64_t of_machine = MemoryLimitBytes(dir_);
+  EXPECT_GT(of_machine, 64u << 20);
   Write("proc/self/cgroup", "0::/pods/pod:1/node");
   Write("sys/fs/cgroup/pods/pod:1/node/memory.max", "max");
-  EXPECT_EQ(MemoryLimitBytes(dir_), std::nullopt);
+  EXPECT_EQ(MemoryLimitBytes(dir_), of_machine);
   Write("sys/fs/cgroup/pods/memory.max", "9000");
   Write("sys/fs/cgroup/pods/pod:1/memory.max", "5000");
   Write("sys/fs/cgroup/pods/other/memory.max", "1000");
@@ -41,15 +42,16 @@ TEST_F(MemoryLimitTest, TakesTheLowestLimitOfTheGroupsAboveTheProcess) {
 TEST_F(MemoryLimitTest, FindsTheLimitOfAContainerThatSeesOnlyItsOwnGroupOfVersion1) {
   Write("proc/self/cgroup", "5:cpu,cpuacct:/docker/abc\n4:memory:/docker/abc\n0::/");
   Write("sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712");
-  EXPECT_EQ(MemoryLimitBytes(dir_), std::nullopt);
+  Write("proc/meminfo", "MemTotal:        2097152 kB");
+  EXPECT_EQ(MemoryLimitBytes(dir_), 2u << 30);
   Write("sys/fs/cgroup/memory/memory.limit_in_bytes", "536870912");
   EXPECT_EQ(MemoryLimitBytes(dir_), 536870912u);
 }
 
-TEST_F(MemoryLimitTest, TakesTheLowestOfBothLimitsOfAGroupAndASmallMachine) {
+TEST_F(MemoryLimitTest, TakesTheLowestOfBothLimitsOfAGroupAndTheMachine) {
   Write("proc/self/cgroup", "0::/node");
   Write("proc/meminfo", "MemTotal:        2097152 kB");
-  EXPECT_EQ(MemoryLimitBytes(dir_), std::nullopt);
+  EXPECT_EQ(MemoryLimitBytes(dir_), 2u << 30);
   Write("proc/meminfo", "MemTotal:         262144 kB");
   EXPECT_EQ(MemoryLimitBytes(dir_), 256u << 20);
   Write("sys/fs/cgroup/node/memory.max", "900000000");

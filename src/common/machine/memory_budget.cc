@@ -7,13 +7,10 @@ void MemoryBudget::SetLimit(uint64_t limit_bytes, uint64_t cache_bytes, uint64_t
   const uint64_t overhead = (24 << 20) + limit_bytes / 10;
   const uint64_t rest = Rest(limit_bytes, lasting_bytes);
   limit_bytes_ = limit_bytes;  // first, for those that see the shares change
-  work_bytes_ = limit_bytes == 0
-                    ? kUnlimitedBytes
-                    : std::max({Rest(rest, cache_bytes + overhead), rest / 3, uint64_t{32} << 20});
+  work_bytes_ = std::max({Rest(rest, cache_bytes + overhead), rest / 3, uint64_t{32} << 20});
 }
 
 uint64_t MemoryBudget::RoomFor(Use use) const {
-  if (!is_limited()) return pool_bytes();
   uint64_t others = 0;
   for (const Use other : {kScans, kConnections}) others += other == use ? 0 : used(other);
   // A large write counts both as a request and as a write, but takes its memory only once.
@@ -78,7 +75,6 @@ void MemoryBudget::RemoveWrite(uint64_t command_bytes) {
 
 bool MemoryBudget::Fits(Use use, uint64_t before, uint64_t bytes, Rank rank) {
   const uint64_t limit = limit_bytes();
-  if (limit == 0) return true;
   const uint64_t wanted = before + bytes;
   if (use == kRenewals) return wanted <= limit / 64;
   if (use < kClients) {

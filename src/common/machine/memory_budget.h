@@ -16,6 +16,7 @@
 #include <functional>
 #include <utility>
 
+#include "common/machine/memory_plan.h"
 #include "common/machine/mutex.h"
 #include "common/shares/share_ledger.h"
 
@@ -47,24 +48,22 @@ class MemoryBudget {
   // A command is also in the log writer's batch, and then in that of the apply thread.
   static constexpr uint64_t kCopiesOfAWrite = 3;
 
-  // There is no limit.
-  MemoryBudget() = default;
+  // Makes the budget of a large machine on which nothing else runs.
+  MemoryBudget() : MemoryBudget(kUsualMachineBytes, 0, [] { return 0; }) {}
   // `cache_bytes` is the most that caches and memtables take. `held_bytes` measures the process.
   MemoryBudget(uint64_t limit_bytes, uint64_t cache_bytes, std::function<uint64_t()> held_bytes)
       : held_bytes_(std::move(held_bytes)) {
     SetLimit(limit_bytes, cache_bytes, /*lasting_bytes=*/0);
   }
-  // Changes the limit; 0 removes it. `lasting_bytes` are set aside for the uses that last. A part
+  // Changes the limit. `lasting_bytes` are set aside for the uses that last. A part
   // that keeps its share must ask for it again when HasChanged says so.
   void SetLimit(uint64_t limit_bytes, uint64_t cache_bytes, uint64_t lasting_bytes);
-  // Returns whether the shares differ from those at the last call with `seen`. That starts at 0,
-  // which stands for no limit.
+  // Returns whether the shares differ from those at the last call with `seen`, which starts at 0.
   bool HasChanged(uint64_t* seen) const {
-    const uint64_t now = work_bytes_ % kUnlimitedBytes;
+    const uint64_t now = work_bytes_;
     return std::exchange(*seen, now) != now;
   }
 
-  bool is_limited() const { return limit_bytes_ != 0; }
   uint64_t limit_bytes() const { return limit_bytes_; }
   uint64_t pool_bytes() const { return work_bytes_ / 8 * 5; }
 
@@ -76,7 +75,7 @@ class MemoryBudget {
   // For each queue or cache of entries or changes, and each buffer of a backup.
   uint64_t ForBuffer(uint64_t usual) const { return Share(usual, 40); }
 
-  // Counts memory, even without a limit, because one may be set before the memory is given back.
+  // Counts memory, whether or not it fits.
   void Add(Use use, int64_t bytes) {
     if (bytes != 0) used_[use].fetch_add(static_cast<uint64_t>(bytes), std::memory_order_relaxed);
   }
@@ -105,29 +104,20 @@ class MemoryBudget {
     return used(kClients) + used(kLeases) + used(kUsers) + used(kTokens);
   }
   // Returns the most that leases, users or tokens may take.
-  uint64_t LastingShare(Use use) const {
-    const uint64_t limit = limit_bytes();
-    return limit == 0 ? kUnlimitedBytes : limit / (use == kLeases ? 4 : 8);
-  }
+  uint64_t LastingShare(Use use) const { return limit_bytes_ / (use == kLeases ? 4 : 8); }
 
   void CountRefusal(Use use) { refusals_[use].fetch_add(1, std::memory_order_relaxed); }
   uint64_t refusals(Use use) const { return refusals_[use].load(std::memory_order_relaxed); }
 
   // The budget assumes that all caches and shares are full, which is rare. So work that it would
   // refuse may borrow this much of the memory that is really free. These three cost a system call.
-  uint64_t SpareBytes() const {
-    return is_limited() ? Rest(limit_bytes_ / 4 * 3, held_bytes_()) : 0;
-  }
+  uint64_t SpareBytes() const { return Rest(limit_bytes_ / 4 * 3, held_bytes_()); }
   // Returns how much more the process can take for a moment, without coming close to its limit.
-  uint64_t HeadroomBytes() const {
-    return is_limited() ? Rest(limit_bytes_ / 10 * 9, held_bytes_()) : UINT64_MAX;
-  }
+  uint64_t HeadroomBytes() const { return Rest(limit_bytes_ / 10 * 9, held_bytes_()); }
   // Returns whether borrowed memory must be given back.
   bool IsShort() const { return HeadroomBytes() == 0; }
 
  private:
-  static constexpr uint64_t kUnlimitedBytes = uint64_t{1} << 60;
-
   bool Fits(Use use, uint64_t before, uint64_t bytes, Rank rank);
   // Does the same for kClients, for which `room` is planned. Borrows more if it can.
   bool FitsClients(uint64_t room, uint64_t before, uint64_t bytes, Rank rank);
@@ -138,7 +128,7 @@ class MemoryBudget {
   }
 
   std::atomic<uint64_t> limit_bytes_{0};
-  std::atomic<uint64_t> work_bytes_{kUnlimitedBytes};
+  std::atomic<uint64_t> work_bytes_{0};
   std::function<uint64_t()> held_bytes_;
   // These lie between the limit, which all threads read, and the counts, which they write.
   std::array<std::atomic<uint64_t>, kUses> refusals_{};
@@ -150,8 +140,8 @@ class MemoryBudget {
   uint64_t reserve_used_ RAFTKV_GUARDED_BY(shares_mutex_) = 0;
 };
 
-// For parts that are used outside a node.
-inline MemoryBudget* NoMemoryLimit() {
+// For parts that serve no clients of a node: the port for members, the tools and the tests.
+inline MemoryBudget* StandaloneBudget() {
   static MemoryBudget budget;
   return &budget;
 }

@@ -55,8 +55,7 @@ class MemoryHold {
     if (from_reserve_ > bytes)
       budget_->ReturnReserve(holder_, std::exchange(from_reserve_, bytes) - bytes);
     // Attributing takes a mutex, so it begins only when the use takes a part of the memory.
-    const bool matters =
-        budget_->is_limited() && budget_->used(use_) > budget_->reserve_bytes() / 4;
+    const bool matters = budget_->used(use_) > budget_->reserve_bytes() / 4;
     const uint64_t attributed = matters ? bytes - from_reserve_ : 0;
     if (attributed == attributed_) return;
     budget_->Attribute(holder_, static_cast<int64_t>(attributed - attributed_));

@@ -5,16 +5,14 @@
 namespace raftkv {
 namespace {
 
-uint64_t PlannedBytes(const MemoryPlan& plan) {
-  return plan.limit_bytes == 0 ? UINT64_MAX : plan.limit_bytes - plan.lasting_bytes;
-}
+uint64_t PlannedBytes(const MemoryPlan& plan) { return plan.limit_bytes - plan.lasting_bytes; }
 
 }  // namespace
 
-MemoryPlan PlanMemory(const MemoryFlags& flags, std::optional<uint64_t> system_limit_bytes,
+MemoryPlan PlanMemory(const MemoryFlags& flags, uint64_t system_limit_bytes,
                       uint64_t lasting_bytes) {
   MemoryPlan plan;
-  plan.limit_bytes = flags.limit_bytes != 0 ? flags.limit_bytes : system_limit_bytes.value_or(0);
+  plan.limit_bytes = flags.limit_bytes != 0 ? flags.limit_bytes : system_limit_bytes;
   // The plan changes in steps, because each change of the memtables costs a write to the disk.
   if (const uint64_t step = plan.limit_bytes / 16; step > 0)
     plan.lasting_bytes = std::min<uint64_t>(lasting_bytes / step, 12) * step;

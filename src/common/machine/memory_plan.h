@@ -16,7 +16,7 @@ struct MemoryFlags {
 };
 
 struct MemoryPlan {
-  uint64_t limit_bytes = 0;    // 0: there is none
+  uint64_t limit_bytes = 0;
   uint64_t lasting_bytes = 0;  // is set aside for the lasting uses of memory_budget.h
   uint64_t block_cache_bytes = 256 << 20;
   uint64_t memtable_bytes = 64 << 20;
@@ -32,8 +32,11 @@ struct MemoryPlan {
 // The usual caches take half of this. With less memory they shrink.
 inline constexpr uint64_t kRoomyLimitBytes = uint64_t{1536} << 20;
 
+// Tools and tests that don't measure their machine assume this much.
+inline constexpr uint64_t kUsualMachineBytes = uint64_t{16} << 30;
+
 // Plans for the flag's limit, or else for the system's. Sizes that flags have set are kept.
-MemoryPlan PlanMemory(const MemoryFlags& flags, std::optional<uint64_t> system_limit_bytes,
+MemoryPlan PlanMemory(const MemoryFlags& flags, uint64_t system_limit_bytes,
                       uint64_t lasting_bytes = 0);
 
 // Shrinks the plan at once, but lets it grow only when there has been room for a while. So neither

@@ -11,10 +11,9 @@ struct ThreadCounts {
   size_t processors = 2;
 
   // Each thread holds buffers, free memory and the request that it works on. So a node uses only as
-  // many processors as its memory limit can feed. 0 stands for no limit.
+  // many processors as its memory limit can feed.
   static ThreadCounts Within(size_t available, uint64_t limit_bytes) {
     constexpr uint64_t kBytesPerProcessor = 32 << 20;
-    if (limit_bytes == 0) return {available};
     return {std::min(available, std::max<size_t>(limit_bytes / kBytesPerProcessor, 2))};
   }
 

@@ -29,8 +29,7 @@ Done<etcdserverpb::RangeResponse> RefuseLargeIfShort(const MemoryBudget* memory,
 // if many responses wait for their clients already.
 template <typename Response>
 Done<Response> SpillIfLarge(const ReadLanes* lanes, store::EncodedKeys* keys, Done<Response> done) {
-  if (keys == nullptr || !lanes->memory().is_limited() || lanes->spill_space() == nullptr)
-    return done;
+  if (keys == nullptr || lanes->spill_space() == nullptr) return done;
   return [lanes, keys, done = std::move(done)](Status status, Response&& response) {
     const MemoryBudget& memory = lanes->memory();
     const size_t bytes = response.ByteSizeLong();
@@ -102,7 +101,7 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
       [this, shared](const store::MayGoOn& may_go_on) {
         store::DeleteLimits limits;
         const MemoryBudget& memory = lanes_->memory();
-        if (memory.is_limited() && HasMemberWithoutSlices(*store_))
+        if (HasMemberWithoutSlices(*store_))
           limits.memory_max = std::max(memory.pool_bytes(), memory.HeadroomBytes());
         return store_->CheckDeletes(*shared, may_go_on, limits);
       },
@@ -126,8 +125,7 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
   if (shared->range_end().empty()) {
     reading.read = [this, shared] { return store_->Range(*shared); };
     reading.read_at_once = [this, shared] { return store_->GetInMemory(*shared); };
-    if (!context.is_grpc && lanes_->memory().is_limited())
-      done = RefuseLargeIfShort(&lanes_->memory(), std::move(done));
+    if (!context.is_grpc) done = RefuseLargeIfShort(&lanes_->memory(), std::move(done));
   } else {
     store::ReadLimits limits{.page_bytes = context.page_bytes};
     if (context.encoded_keys != nullptr && store::IsInKeyOrder(*shared)) {

@@ -48,7 +48,7 @@ class LeaseApi {
     LeaseLoop* leases = nullptr;
     WorkerPool* readers = nullptr;
     ActivityRecorder* recorder = nullptr;
-    const MemoryBudget* memory = NoMemoryLimit();
+    const MemoryBudget* memory = StandaloneBudget();
   };
   // Keeps the parts, which must outlive this object. The TTL that can be granted is at least one
   // and a half election timeouts, so that an election does not end leases that are renewed in time.

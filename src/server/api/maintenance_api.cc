@@ -59,7 +59,7 @@ etcdserverpb::StatusResponse MaintenanceApi::NodeStatus(int client_minor) const 
   if (!verdict.hangs()) MeasureSize();
   response.set_dbsize(static_cast<int64_t>(db_bytes_));
   response.set_dbsizeinuse(std::min(response.dbsize(), static_cast<int64_t>(db_bytes_in_use_)));
-  response.set_dbsizequota(response.dbsize() + static_cast<int64_t>(work_.room_bytes()));
+  response.set_dbsizequota(static_cast<int64_t>(work_.size_limit(db_bytes_)));
   response.set_leader(raft.leader.value());
   response.set_raftindex(raft.commit.value());
   response.set_raftterm(raft.term.value());

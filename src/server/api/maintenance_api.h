@@ -23,8 +23,7 @@ struct MaintenanceWork {
   std::function<Status(const std::function<bool()>& give_up)> defragment;
   // Writes a backup to `write`, piece by piece, until that fails.
   std::function<Status(const BackupRequest& request, const WriteBackupPiece& write)> backup;
-  // Returns how many more bytes may be stored before the NOSPACE alarm (SpaceWatch::room_bytes).
-  std::function<uint64_t()> room_bytes;
+  std::function<uint64_t(uint64_t state_bytes)> size_limit;  // SpaceWatch::SizeLimit
 };
 
 // Limits how many operations are under way at once.

@@ -50,7 +50,7 @@ class NodeApi {
     CompleteReport complete_report = nullptr;
     Index last_rights_change = {};  // see store::LogSummary
     EventJournal* journal = nullptr;
-    MemoryBudget* memory = NoMemoryLimit();
+    MemoryBudget* memory = StandaloneBudget();
   };
   // Keeps the parts, which must outlive this object. `base` is as for ClusterApi.
   NodeApi(const ServerOptions& options, const MemberIdentity& identity, const Parts& parts,

@@ -4,9 +4,12 @@
 #include <string>
 
 #include "common/etcd_errors.h"
+#include "common/machine/thresholds.h"
 
 namespace raftkv::server {
 namespace {
+
+constexpr uint64_t kBuffersFromBytes = uint64_t{4} << 30;
 
 Status ErrBeyondMemory(uint64_t limit_bytes) {
   return {Code::kResourceExhausted,
@@ -26,10 +29,9 @@ Status ReadLanes::CheckWanted(const Job& job) const {
 // Sorting takes twice as much again, so together they stay below ScanLimits::answer_bytes_max.
 void ReadLanes::Prepare(store::EncodedKeys* encoded) const {
   encoded->Clear();
-  // Unused buffers are not in the budget.
-  encoded->UseBuffersOf(memory_->is_limited() ? nullptr : buffers_.get());
-  if (spill_ != nullptr && memory_->is_limited())
-    encoded->SpillTo(spill_, memory_->pool_bytes() / 4);
+  // Unused buffers are not in the budget, so only a large limit has room for them.
+  encoded->UseBuffersOf(memory_->limit_bytes() >= kBuffersFromBytes ? buffers_.get() : nullptr);
+  if (spill_ != nullptr) encoded->SpillTo(spill_, Threshold(memory_->pool_bytes() / 4, 64));
 }
 
 // Answers that clients read slowly would otherwise fill the memory, and stop everybody's scans.
@@ -72,7 +74,8 @@ void ReadLanes::Try(Job job) {
   job.read([&job](const store::ScanWork& work) {
     // The keys themselves may be long, and only `kept` counts them.
     constexpr size_t kSmallKeptMax = 4 * kSmallBytesMax;
-    if (work.keys > kSmallKeysMax || work.bytes > kSmallBytesMax || work.kept > kSmallKeptMax) {
+    if (work.keys > Threshold(kSmallKeysMax, 2) || work.bytes > kSmallBytesMax ||
+        work.kept > kSmallKeptMax) {
       job.is_large = true;
     }
     return !job.is_large;
@@ -151,11 +154,10 @@ void ReadLanes::Work(ScanId id, Scan* scan) {
   GiveTurns();
 }
 
-// Under a memory limit, this counts the copies that the answer will need.
+// This counts the copies that the answer will need.
 size_t ReadLanes::MemoryOf(const Job& job, const store::ScanWork& work) const {
   constexpr size_t kCopiesForGrpc = 2;
   constexpr size_t kCopiesForJson = 5;
-  if (!memory_->is_limited()) return work.kept;
   const store::EncodedKeys* const encoded = job.origin.encoded_keys;
   if (encoded != nullptr && encoded->memory_bytes() > 0) return encoded->memory_bytes();
   return work.kept * (job.origin.is_grpc ? kCopiesForGrpc : kCopiesForJson);

@@ -83,7 +83,7 @@ class ReadLanes {
 
   // `tries` must be stopped after Stop, and before this object is destroyed.
   explicit ReadLanes(WorkerPool* tries, const ScanLimits& limits = {},
-                     MemoryBudget* memory = NoMemoryLimit())
+                     MemoryBudget* memory = StandaloneBudget())
       : tries_(tries), memory_(memory), limits_(limits), scheduler_(limits_) {}
   ~ReadLanes() { Stop(); }
 

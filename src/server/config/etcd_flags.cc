@@ -43,9 +43,6 @@ constexpr EtcdFlag kFlags[] = {
     {"--max-snapshots", Kind::kValue, "", Otherwise::kIgnored, kSnapshots},
     {"--max-wals", Kind::kValue, "", Otherwise::kIgnored, kSnapshots},
     {"--experimental-snapshot-catchup-entries", Kind::kValue, "", Otherwise::kIgnored, kSnapshots},
-    {"--quota-backend-bytes", Kind::kValue, "", Otherwise::kIgnored,
-     "the data may grow until only --free-space-reserve-bytes of the disk are free; then puts are "
-     "refused. To limit it, use 'raftkvctl quota set PREFIX --bytes N'"},
     {"--backend-batch-interval", Kind::kValue, "", Otherwise::kIgnored, kBackend},
     {"--backend-batch-limit", Kind::kValue, "", Otherwise::kIgnored, kBackend},
     {"--backend-bbolt-freelist-type", Kind::kValue, "", Otherwise::kIgnored, kBackend},

@@ -4,8 +4,7 @@
 
 namespace raftkv::server {
 
-void FitDefaultsToMemory(std::optional<uint64_t> system_limit_bytes, const CLI::App& app,
-                         ParsedOptions* parsed) {
+void FitDefaultsToMemory(uint64_t system_limit_bytes, const CLI::App& app, ParsedOptions* parsed) {
   ServerOptions& o = parsed->options;
   o.system_memory_bytes = system_limit_bytes;
   o.memory_flags.limit_bytes = o.memory_limit_bytes;
@@ -15,7 +14,7 @@ void FitDefaultsToMemory(std::optional<uint64_t> system_limit_bytes, const CLI::
   o.block_cache_bytes = plan.block_cache_bytes;
   o.memtable_bytes = plan.memtable_bytes;
   o.log_memtable_bytes = plan.log_memtable_bytes;
-  if (plan.limit_bytes == 0 || plan.limit_bytes >= kRoomyLimitBytes) return;
+  if (plan.limit_bytes >= kRoomyLimitBytes) return;
   parsed->notes.push_back("the memory limit is " + std::to_string(plan.limit_bytes >> 20) +
                           " MiB, so the defaults are smaller; using --block-cache-bytes=" +
                           std::to_string(o.block_cache_bytes) +

@@ -11,7 +11,6 @@
 namespace raftkv::server {
 
 // Changes only the sizes that no flag of `app` has set, and notes that for the log.
-void FitDefaultsToMemory(std::optional<uint64_t> system_limit_bytes, const CLI::App& app,
-                         ParsedOptions* parsed);
+void FitDefaultsToMemory(uint64_t system_limit_bytes, const CLI::App& app, ParsedOptions* parsed);
 
 }  // namespace raftkv::server

@@ -201,6 +201,10 @@ void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
          "Raise the NOSPACE alarm, which refuses puts, below this much free disk; 0: never")
       ->check(any)
       ->capture_default_str();
+  app->add_option("--quota-backend-bytes", o->quota_backend_bytes,
+                  "Raise the NOSPACE alarm, which refuses puts, above this much data; 0: never")
+      ->check(CLI::Range(-(int64_t{1} << 62), INT64_MAX))
+      ->capture_default_str();
   app->add_option("--corrupt-check-time-s", o->corrupt_check_time_s,
                   "Seconds between comparisons of the members' data; 0: never")
       ->check(any)
@@ -454,9 +458,8 @@ KnownFlags AllFlags() {
 }
 
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
-                                     const char* const* variables,
-                                     std::optional<uint64_t> memory_limit_bytes, size_t processors,
-                                     bool follows_system_memory) {
+                                     const char* const* variables, uint64_t memory_limit_bytes,
+                                     size_t processors, bool follows_system_memory) {
   ParsedOptions parsed;
   RawOptions raw;
   CLI::App app{"raftkvd: one node of a raftkv cluster", "raftkvd"};
@@ -483,8 +486,6 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
   parsed.warnings = settings.warnings;
   Status status = Apply(settings, flags, &app);
   if (status.ok()) status = CheckEtcdFlags(settings, &parsed.notes);
-  if (const Setting* const quota = settings.Find("quota-backend-bytes"))
-    parsed.options.ignored_quota_bytes = ParseSize(quota->value).value_or(0);
   if (status.ok() && app.count("--corrupt-check-time") > 0 &&
       app.count("--corrupt-check-time-s") > 0) {
     status = InvalidArgument(

@@ -115,8 +115,8 @@ struct ServerOptions {
   uint64_t memory_limit_bytes = 0;
   ThreadCounts threads;
   MemoryFlags memory_flags;
-  std::optional<uint64_t> system_memory_bytes;  // the container's or machine's limit at the start
-  bool follows_system_memory = false;           // whether that is read again while the node runs
+  uint64_t system_memory_bytes = kUsualMachineBytes;  // of the container or machine, at the start
+  bool follows_system_memory = false;  // whether that is read again while the node runs
   uint64_t block_cache_bytes = MemoryPlan().block_cache_bytes;
   uint64_t memtable_bytes = MemoryPlan().memtable_bytes;
   uint64_t log_memtable_bytes = MemoryPlan().log_memtable_bytes;  // has no flag
@@ -129,7 +129,7 @@ struct ServerOptions {
   bool may_found_cluster = false;  // auto
   // How many log entries to keep after they are durably applied, for followers that lag a little.
   uint64_t snapshot_catchup_entries = 5000;
-  bool catchup_entries_may_grow = false;  // True unless the operator has set that number.
+  bool catchup_entries_may_grow = false;           // True unless the operator has set that number.
   uint64_t snapshot_catchup_bytes = 128ull << 20;  // at most about this many bytes of them
   // The applied state is flushed when a restart would have to replay more than any of these. The
   // last one is the CPU time that applying the entries took.
@@ -142,7 +142,7 @@ struct ServerOptions {
   // "etcd" or "raftkv": the format of backups for clients that don't ask for one.
   std::string snapshot_format = "etcd";
   AutoCompaction auto_compaction;
-  uint64_t ignored_quota_bytes = 0;  // --quota-backend-bytes, which only `doctor` uses
+  int64_t quota_backend_bytes = 0;  // above it: alarm NOSPACE; 0 or less: off
   BackupOptions backup;
   bool restores_if_empty = false;
   std::string restore_history;
@@ -190,7 +190,7 @@ struct ParsedOptions {
 // this is the system's real limit, which the node is to read again while it runs.
 StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
                                      const char* const* variables = nullptr,
-                                     std::optional<uint64_t> memory_limit_bytes = std::nullopt,
+                                     uint64_t memory_limit_bytes = kUsualMachineBytes,
                                      size_t processors = 2, bool follows_system_memory = false);
 
 // Returns all flags that ParseOptions takes.

@@ -122,11 +122,10 @@ class MethodServer::Incoming final : public rpc::Stream {
   // Begins a call, which deletes itself, or refuses it for lack of memory.
   template <typename Call>
   void Admit() {
+    MeetCaller(*caller_, "");
     auto call = std::make_unique<Call>(server_->loop_, this);
-    if (memory().is_limited()) {
-      caller_->holder = ConnectionOf(*caller_)->holder();
-      call->memory.SetHolder(caller_->holder);
-    }
+    caller_->holder = static_cast<ClientConnection*>(caller_->service_state.get())->holder();
+    call->memory.SetHolder(caller_->holder);
     if (call->memory.Open()) {
       served_ = call.get();
       return call.release()->Begin();

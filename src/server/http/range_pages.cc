@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/errors/reason.h"
+#include "common/machine/thresholds.h"
 #include "server/api/read_lanes.h"
 #include "store/mvcc/range_read.h"
 
@@ -80,7 +81,7 @@ StatusOr<RangePages::Page> RangePages::Next() {
 StatusOr<RangePages::Page> RangePages::AskFor(size_t page_bytes) {
   auto* call = new PageCall(&pager_.next());
   call->context = context_;
-  call->context.page_bytes = page_bytes;
+  call->context.page_bytes = page_bytes == 0 ? 0 : Threshold(page_bytes, 64);
   std::future<PageCall::Result> future = call->result();
   FindMethod(*methods_, "/etcdserverpb.KV/Range")->serve(call);
   PageCall::Result result = future.get();

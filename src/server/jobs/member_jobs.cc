@@ -19,7 +19,7 @@ MemberJobs::MemberJobs(const ServerOptions& options, LocalMember* member, Execut
                    ? BackupPolicy()
                    : BackupPolicy{options.backup.retention_ms, setup_.backup_place->key_id()})
                   .Encode()),
-      space_(options.free_space_reserve_bytes, member),
+      space_(options.free_space_reserve_bytes, member, options.quota_backend_bytes),
       backup_(MakeBackup(options)),
       timekeeper_(member, std::bind_front(&MemberRecord::PublishClock, &record_)),
       upkeep_(OptionsForUpkeep(options), member, executor),

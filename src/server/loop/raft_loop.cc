@@ -154,8 +154,7 @@ void RaftLoop::Write(std::string command, store::ApplyCallback done, const Claim
                 done = std::move(done)](store::ApplyResult&& result) mutable {
     EndWrite(ticket, /*has_failed=*/result.committed_at == Clock::time_point());
     // Large responses must not pile up in front of the loop, nor make it wait for their files.
-    if (loop == nullptr || (options_.memory->is_limited() && HasLargeResponse(result)))
-      return done(std::move(result));
+    if (loop == nullptr || HasLargeResponse(result)) return done(std::move(result));
     loop->Post([done = std::move(done), result = std::move(result)]() mutable {
       done(std::move(result));
     });

@@ -50,7 +50,7 @@ struct RaftLoopOptions {
   RequestLimits requests;        // more are refused with ErrTooManyRequests
   uint32_t election_ticks = 10;  // as in raft::Options
   bool awaits_backup = false;    // as in ReplicaOptions
-  MemoryBudget* memory = NoMemoryLimit();
+  MemoryBudget* memory = StandaloneBudget();
 };
 
 // Holds functions that the loop calls on the raft thread. They must not block, and any may be

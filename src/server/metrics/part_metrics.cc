@@ -341,7 +341,7 @@ void AddMetrics(Metrics* metrics, store::Engine* engine, const SpaceWatch* space
     out->SetGauge("raftkv_db_size_in_use_bytes",
                   "What a defragmentation would leave of it, estimated", size.BytesInUse());
     out->SetGauge("raftkv_db_quota_bytes", "The size at which this member would raise NOSPACE",
-                  size.Bytes() + space->room_bytes());
+                  space->SizeLimit(size.Bytes()));
   });
 }
 
@@ -418,23 +418,23 @@ void AddMetrics(Metrics* metrics, const std::function<WatchStats()>& read_stats)
 
 void AddMetrics(Metrics* metrics, const MemoryBudget* memory) {
   metrics->Add([memory](Metrics* out) {
-    out->SetGauge("raftkv_memory_limit_bytes", "The memory limit that the node keeps to; 0: none",
+    out->SetGauge("raftkv_memory_limit_bytes", "The memory limit that the node keeps to",
                   memory->limit_bytes());
     out->SetGauge("raftkv_memory_pool_bytes",
                   "What scans, writes and connections may take of that limit",
-                  memory->is_limited() ? memory->pool_bytes() : 0);
+                  memory->pool_bytes());
     for (const auto& [use, name] :
          {std::pair(MemoryBudget::kScans, "scans"), std::pair(MemoryBudget::kWrites, "writes"),
           std::pair(MemoryBudget::kConnections, "connections"),
           std::pair(MemoryBudget::kRequests, "requests")}) {
-      out->SetGauge("raftkv_memory_pool_used_bytes", "What they take of it",
-                    memory->is_limited() ? memory->used(use) : 0, {{"by", name}});
+      out->SetGauge("raftkv_memory_pool_used_bytes", "What they take of it", memory->used(use),
+                    {{"by", name}});
     }
     for (const auto& [use, name] :
          {std::pair(MemoryBudget::kClients, "clients"), std::pair(MemoryBudget::kLeases, "leases"),
           std::pair(MemoryBudget::kUsers, "users"), std::pair(MemoryBudget::kTokens, "tokens")}) {
       out->SetGauge("raftkv_memory_lasting_bytes", "What clients keep in memory, beside the pool",
-                    memory->is_limited() ? memory->used(use) : 0, {{"by", name}});
+                    memory->used(use), {{"by", name}});
     }
     for (const auto& [use, name] :
          {std::pair(MemoryBudget::kWrites, "writes"),

@@ -57,7 +57,7 @@ class ConnectionLimit {
  public:
   // Creates a limit. `whose` names the connections in the log, as in "client". `end` is the first
   // descriptor that they may not use. The ports for clients share a `room`; null: the port is alone.
-  ConnectionLimit(std::string whose, int end, MemoryBudget* budget = NoMemoryLimit(),
+  ConnectionLimit(std::string whose, int end, MemoryBudget* budget = StandaloneBudget(),
                   std::shared_ptr<ConnectionRoom> room = nullptr)
       : whose_(std::move(whose)),
         end_(end),

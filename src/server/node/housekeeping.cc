@@ -88,7 +88,7 @@ void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
   report->set_history(EncodeClusterHistory(identity_.history->Get()));
   for (const auto& [flag, value] : shared_settings_)
     (*report->mutable_settings())[flag] = AsProtoText(value);
-  report->set_quota_backend_bytes(options_.ignored_quota_bytes);
+  report->set_quota_backend_bytes(std::max<int64_t>(options_.quota_backend_bytes, 0));
   const AutoCompaction& keep = options_.auto_compaction;
   raftkvpb::Compaction* const compaction = report->mutable_compaction();
   compaction->set_kept_ms(static_cast<int64_t>(keep.period_ms));

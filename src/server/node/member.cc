@@ -8,6 +8,7 @@
 
 #include "common/log.h"
 #include "common/log_pause.h"
+#include "common/machine/thresholds.h"
 #include "common/random_id.h"
 #include "server/metrics/part_metrics.h"
 #include "server/metrics/peer_metrics.h"
@@ -106,7 +107,10 @@ Member::Member(const ServerOptions& options, const MemberIdentity& identity, Mem
                  std::bind_front(&MemberListener::OnRefused, listener),
                  peer_certificates.to_show.get()),
       range_readers_(options.threads.pool(), "range-reader"),
-      lanes_(&range_readers_, {.turns = options.threads.scans()}, memory),
+      lanes_(
+          &range_readers_,
+          {.turns = options.threads.scans(), .slice_keys = Threshold(ScanLimits().slice_keys, 3)},
+          memory),
       readers_(options.threads.pool(), "reader"),
       background_(1, "background"),
       raft_loop_(OptionsForRaft(options, memory),

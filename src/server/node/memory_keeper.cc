@@ -31,14 +31,13 @@ void MemoryKeeper::Step(MemoryPlanner::Time now) {
     next_reading_ = now + std::chrono::seconds(1);
     system_limit_bytes_ = MemoryLimitBytes();
   }
-  if (budget_->is_limited() || system_limit_bytes_) CountState();
-  if (budget_->is_limited()) {
-    // Purged pages cost a fault when they are used again, so purges are rare while memory is spare.
-    const uint64_t spare = budget_->SpareBytes();
-    const bool purges = spare == 0 || (spare < budget_->limit_bytes() / 8 && now >= next_purge_);
-    if (purges) next_purge_ = now + std::chrono::seconds(1);
-    ReturnIdleArenasMemory(purges);
-  }
+  CountState();
+  // Purged pages cost a fault when they are used again, so purges are rare while memory is spare.
+  const uint64_t spare = budget_->SpareBytes();
+  const bool purges = spare == 0 || (spare < budget_->limit_bytes() / 8 && now >= next_purge_);
+  if (purges) next_purge_ = now + std::chrono::seconds(1);
+  ReturnIdleArenasMemory(purges);
+
   // Two samples must agree, because a burst of calls is over before the caches have made room.
   const uint64_t lasting = budget_->lasting_bytes();
   const MemoryPlan fitting = PlanMemory(options_.memory_flags, system_limit_bytes_,
@@ -63,9 +62,8 @@ void MemoryKeeper::CountState() {
 void MemoryKeeper::CarryOut(const MemoryPlan& plan) {
   if (plan.limit_bytes != budget_->limit_bytes()) {
     LogEvent(EventKind::kProcess, LogLevel::kInfo,
-             "the memory limit is {}; using --block-cache-bytes={} --memtable-bytes={}",
-             plan.limit_bytes == 0 ? "gone" : fmt::format("now {} MiB", plan.limit_bytes >> 20),
-             plan.block_cache_bytes, plan.memtable_bytes);
+             "the memory limit is now {} MiB; using --block-cache-bytes={} --memtable-bytes={}",
+             plan.limit_bytes >> 20, plan.block_cache_bytes, plan.memtable_bytes);
     ReturnFreeMemorySoon(plan.limit_bytes);
   }
   budget_->SetLimit(plan.limit_bytes, plan.cache_bytes(), plan.lasting_bytes);

@@ -41,7 +41,7 @@ class MemoryKeeper {
   store::KvStore* const state_;
   Tokens* const tokens_;
   MemoryPlanner planner_;
-  std::optional<uint64_t> system_limit_bytes_;
+  uint64_t system_limit_bytes_;
   MemoryPlanner::Time next_reading_;
   MemoryPlanner::Time next_purge_;
   std::weak_ptr<const store::AuthState> counted_users_;

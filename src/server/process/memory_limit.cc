@@ -14,8 +14,6 @@
 #include <string_view>
 #include <thread>
 
-#include "common/machine/memory_plan.h"
-
 // Null unless the program has jemalloc.
 extern "C" __attribute__((weak)) int mallctl(const char*, void*, size_t*, void*, size_t) noexcept;
 
@@ -56,7 +54,7 @@ bool HasChosenDecay() {
 
 }  // namespace
 
-std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root) {
+uint64_t MemoryLimitBytes(const std::filesystem::path& root) {
   const auto of_groups = LowestLimit(root, "memory", [](const std::filesystem::path& group) {
     uint64_t lowest = kNoGroupLimit;
     // Above memory.high, the kernel slows a process down until it misses its heartbeats.
@@ -69,9 +67,10 @@ std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root) {
   std::string name;
   uint64_t machine_kib = 0;
   std::ifstream(root / "proc/meminfo") >> name >> machine_kib;
-  if (name != "MemTotal:" || machine_kib == 0) return of_groups;
-  // A larger machine is left to the usual limits of each kind of work.
-  return machine_kib << 10 <= of_groups.value_or(kRoomyLimitBytes) ? machine_kib << 10 : of_groups;
+  const auto pages = static_cast<uint64_t>(sysconf(_SC_PHYS_PAGES));
+  const uint64_t machine_bytes =
+      name == "MemTotal:" && machine_kib > 0 ? machine_kib << 10 : pages * getpagesize();
+  return std::min(machine_bytes, of_groups.value_or(UINT64_MAX));
 }
 
 std::optional<size_t> ProcessorQuota(const std::filesystem::path& root) {
@@ -111,8 +110,7 @@ void ReturnFreeMemorySoon(uint64_t limit_bytes) {
   if (HasChosenDecay()) return;
   // jemalloc keeps them for ten seconds. A busy node frees about a mebibyte in a millisecond.
   constexpr uint64_t kUsualMs = 10'000;
-  auto milliseconds = static_cast<ssize_t>(
-      limit_bytes == 0 ? kUsualMs : std::min((limit_bytes >> 20) / 8, kUsualMs));
+  auto milliseconds = static_cast<ssize_t>(std::min((limit_bytes >> 20) / 8, kUsualMs));
   unsigned arenas = 0;
   size_t size = sizeof(arenas);
   if (mallctl == nullptr || mallctl("opt.narenas", &arenas, &size, nullptr, 0) != 0) return;

@@ -8,9 +8,8 @@
 namespace raftkv::server {
 
 // Returns the lowest limit of the process's control group and those above it, in cgroup v1 or v2.
-// That includes memory.high, and the machine's memory. Returns nothing on a machine with more than
-// 1.5 GiB where no group has a limit. `root` holds the folders proc and sys.
-std::optional<uint64_t> MemoryLimitBytes(const std::filesystem::path& root = "/");
+// That includes memory.high, and the machine's memory. `root` holds the folders proc and sys.
+uint64_t MemoryLimitBytes(const std::filesystem::path& root = "/");
 
 // Returns how many processors the quota of those groups is worth, rounded up, if there is one.
 std::optional<size_t> ProcessorQuota(const std::filesystem::path& root = "/");
@@ -20,7 +19,7 @@ size_t UsableProcessors();
 // Returns the memory of the process that the kernel can't take back, or UINT64_MAX if that is unknown.
 uint64_t HeldMemoryBytes();
 
-// Keeps the allocator from holding on to more free pages than a small limit allows; 0: no limit.
+// Keeps the allocator from holding on to more free pages than a small limit allows.
 void ReturnFreeMemorySoon(uint64_t limit_bytes);
 // The allocator returns an arena's free pages only while a thread uses that arena. This returns those
 // that are due in all arenas, or all of them `at_once`.

@@ -11,7 +11,6 @@ namespace raftkv::server {
 
 // The oldest large scan may take most of the pool, so all others together must keep to the rest.
 inline ScanLimits FitScansTo(const MemoryBudget& budget, ScanLimits limits) {
-  if (!budget.is_limited()) return limits;
   const size_t pool = budget.pool_bytes();
   limits.answer_bytes_max = pool / 8 * 7;
   limits.place_bytes_max = pool;

@@ -40,7 +40,7 @@ class BackupTransfers {
 
   // `engine` must outlive this object.
   BackupTransfers(store::Engine* engine, std::string data_dir,
-                  const MemoryBudget* memory = NoMemoryLimit());
+                  const MemoryBudget* memory = StandaloneBudget());
 
   // Gives a backup to `write`, which returns kCancelled if the client has gone. The caller runs at
   // most kBackupsMax of these calls at a time. A request to resume gets kUnavailable while the

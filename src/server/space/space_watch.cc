@@ -20,8 +20,10 @@ std::optional<bool> SpaceAlarmChange(bool raised, uint64_t free_bytes, uint64_t 
   return std::nullopt;
 }
 
-SpaceWatch::SpaceWatch(uint64_t reserve_bytes, LocalMember* member)
-    : reserve_bytes_(reserve_bytes), member_(member) {
+SpaceWatch::SpaceWatch(uint64_t reserve_bytes, LocalMember* member, int64_t quota_bytes)
+    : reserve_bytes_(reserve_bytes),
+      quota_bytes_(quota_bytes > 0 ? static_cast<uint64_t>(quota_bytes) : UINT64_MAX),
+      member_(member) {
   if (const StatusOr<uint64_t> free = member_->FreeBytes(); free.ok()) free_bytes_ = *free;
 }
 
@@ -40,10 +42,11 @@ bool SpaceWatch::needs_small_flushes() const {
 uint64_t SpaceWatch::WriteBytesLimit(size_t members) const {
   constexpr uint64_t kCopies = 4;  // in the WAL, the log's table, its merge, and the applied state
   constexpr uint64_t kLimitMin = 1 << 20;  // deletes must go on
-  if (reserve_bytes_ == 0) return UINT64_MAX;
+  uint64_t room = quota_room_bytes_;
+  if (reserve_bytes_ > 0) room = std::min(room, free_bytes_after_flush() / kCopies);
   // The alarm waits in the log behind other writes. Don't replace those meanwhile.
   if (level_ == DiskSpace::kFull) return kLimitMin;
-  return std::max(free_bytes_after_flush() / kCopies / std::max<size_t>(members, 1), kLimitMin);
+  return room == UINT64_MAX ? room : std::max(room / std::max<size_t>(members, 1), kLimitMin);
 }
 
 void SpaceWatch::Step(Clock::time_point now) {
@@ -63,25 +66,36 @@ void SpaceWatch::Step(Clock::time_point now) {
   }
   free_bytes_ = *free;
   unflushed_bytes_ = unflushed;
-  if (reserve_bytes_ == 0) return;
+  const bool has_quota = quota_bytes_ != UINT64_MAX;
+  if (reserve_bytes_ == 0 && !has_quota) return;
+
+  const uint64_t state_bytes = has_quota ? member_->StateBytes() : 0;
+  if (has_quota) quota_room_bytes_ = Excess(quota_bytes_, state_bytes);
   const uint64_t usable = Excess(*free, Excess(unflushed, reserve_bytes_ / 2));
   // An eighth of the room still fits when it is written three times.
-  urgent_at_bytes_ = applied + std::max(Excess(usable, reserve_bytes_) / 8, kUrgentBytesMin);
+  const uint64_t room = std::min<uint64_t>(Excess(usable, reserve_bytes_), quota_room_bytes_);
+  urgent_at_bytes_ = applied + std::max(room / 8, kUrgentBytesMin);
+
   const bool is_raised = member_->has_space_alarm();
-  if (is_raised || usable < reserve_bytes_) {
+  std::optional<bool> change = SpaceAlarmChange(is_raised, usable, reserve_bytes_);
+  // The quota has a margin too, so that the alarm does not flap.
+  if (state_bytes > quota_bytes_ - (is_raised ? quota_bytes_ / 10 : 0))
+    change = is_raised ? std::nullopt : std::optional(true);
+  if (is_raised || change == true) {
     level_ = DiskSpace::kFull;
   } else {
     level_ = *free / 2 < reserve_bytes_ ? DiskSpace::kLow : DiskSpace::kPlenty;
   }
-  const std::optional<bool> change = SpaceAlarmChange(is_raised, usable, reserve_bytes_);
   if (!change) return;
   // An alarm that was just lowered is raised at once, since puts can fill the disk in a second.
   if (now < quiet_until_ && !(*change && has_lowered_)) return;
   has_lowered_ = !*change;
   quiet_until_ = now + kRepeatAfter;
   LogEvent(EventKind::kAlarm, LogLevel::kWarning,
-           "{} the NOSPACE alarm free_bytes={} reserve_bytes={} unflushed_bytes={}",
-           *change ? "raising" : "lowering", *free, reserve_bytes_, unflushed);
+           "{} the NOSPACE alarm free_bytes={} reserve_bytes={} unflushed_bytes={}{}",
+           *change ? "raising" : "lowering", *free, reserve_bytes_, unflushed,
+           has_quota ? fmt::format(" db_bytes={} quota_backend_bytes={}", state_bytes, quota_bytes_)
+                     : "");
   member_->ProposeAlarm(member_->id(), etcdserverpb::NOSPACE, *change);
 }
 

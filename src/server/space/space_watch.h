@@ -1,10 +1,11 @@
-// Watches the free disk space, and raises and lowers this member's NOSPACE alarm.
+// Watches the free disk space and the size of the data, and raises and lowers this member's NOSPACE alarm.
 //
 // A write takes space in the WAL at once, and up to twice as much again when the log and the applied
 // state are flushed. Half of the reserve is for those flushes. If they need more, the rest already
 // counts as used.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -27,8 +28,8 @@ class SpaceWatch {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // With a `reserve_bytes` of 0 the alarm is never raised.
-  SpaceWatch(uint64_t reserve_bytes, LocalMember* member);
+  // The arguments are --free-space-reserve-bytes and --quota-backend-bytes. Each is off at 0.
+  SpaceWatch(uint64_t reserve_bytes, LocalMember* member, int64_t quota_bytes = 0);
 
   void Step(Clock::time_point now);
   // Returns whether so much was applied since the last step that the next one must not wait for its
@@ -38,8 +39,12 @@ class SpaceWatch {
   DiskSpace level() const { return level_; }
   uint64_t free_bytes() const { return free_bytes_; }
   uint64_t free_bytes_after_flush() const;
-  // Returns how many more bytes may be written before the alarm is raised.
+  // Returns how many more bytes fit on the disk before the alarm is raised.
   uint64_t room_bytes() const;
+  // Returns the size at which data that now has `state_bytes` would raise the alarm.
+  uint64_t SizeLimit(uint64_t state_bytes) const {
+    return std::min(state_bytes + room_bytes(), quota_bytes_);
+  }
   // Returns whether to flush in small steps, because a larger flush could raise the alarm.
   bool needs_small_flushes() const;
   // Returns how many bytes of writes each of `members` may have in progress. The alarm can't stop
@@ -48,6 +53,7 @@ class SpaceWatch {
 
  private:
   const uint64_t reserve_bytes_;
+  const uint64_t quota_bytes_;  // UINT64_MAX: none
   LocalMember* const member_;
   std::mutex mutex_;               // held during a step
   Clock::time_point quiet_until_;  // no alarm is proposed, and no error logged, before then
@@ -55,6 +61,7 @@ class SpaceWatch {
   std::atomic<DiskSpace> level_{DiskSpace::kPlenty};
   std::atomic<uint64_t> free_bytes_{0};
   std::atomic<uint64_t> unflushed_bytes_{0};
+  std::atomic<uint64_t> quota_room_bytes_{UINT64_MAX};
   std::atomic<uint64_t> urgent_at_bytes_{UINT64_MAX};
 };
 

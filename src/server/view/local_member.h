@@ -11,6 +11,7 @@
 #include "server/config/member_identity.h"
 #include "server/replica/replica.h"
 #include "server/view/hash_answer.h"
+#include "store/engine/state_size.h"
 #include "store/records/command.h"
 
 namespace raftkv::server {
@@ -73,6 +74,7 @@ class LocalMember {
   virtual bool is_read_only() const { return state()->raised_alarms().corrupt; }
   virtual StatusOr<uint64_t> FreeBytes() const { return engine()->FreeBytes(); }
   virtual uint64_t UnflushedBytes() const { return engine()->MemtableBytes(); }
+  virtual uint64_t StateBytes() const { return store::EstimateState(engine()).Bytes(); }
   // These five wait for the disk. The first is as store::RevisionTimes::MadeBy.
   virtual StatusOr<int64_t> RevisionMadeBy(uint64_t clock_ms) const;
   virtual StatusOr<Index> DurableApplied() const;

@@ -30,6 +30,7 @@
 #include <vector>
 
 #include "common/machine/memory_budget.h"
+#include "common/machine/thresholds.h"
 #include "common/rng.h"
 #include "common/shares/share_ledger.h"
 #include "common/status.h"
@@ -71,20 +72,20 @@ struct WatchHubOptions {
   // More are refused, except to clients that have few. One with long keys counts as several.
   size_t watches_max = SIZE_MAX;
   // Lowers the limits on bytes. Watches and streams beyond their share are refused.
-  const MemoryBudget* memory = NoMemoryLimit();
+  const MemoryBudget* memory = StandaloneBudget();
   // A revision whose wanted changes take more memory than this is streamed (large_revision.h).
-  size_t revision_bytes_max = 64 << 20;
+  size_t revision_bytes_max = Threshold(64 << 20, 256);
   // How often a watch that wants progress reports is told that it has missed nothing. Up to a tenth
   // is added, so that not all streams are due together.
   std::chrono::milliseconds progress_interval{600'000};
   // How much of the newest changes is kept for watches that fall a little behind.
-  size_t recent_bytes_max = 16 << 20;
+  size_t recent_bytes_max = Threshold(16 << 20, 1024);
   // While more changes than this wait for the watch thread, it gets only their revisions, and reads
   // the rest from the store.
   size_t waiting_bytes_max = 64 << 20;
   // The limits of one step through past changes. They keep it short, because a read of the store
   // takes a thread from small requests, and a step through memory delays live events.
-  size_t step_changes_max = 1024;
+  size_t step_changes_max = Threshold(1024, 3);
   size_t step_bytes_max = 256 << 10;
   // Watches that miss more revisions than this are kept apart from those that miss few.
   int64_t near_revisions_max = 1000;
@@ -150,10 +151,6 @@ class WatchHub {
 
  private:
   using Progress = std::set<std::pair<Clock::time_point, WatchStream*>, ByKeyAndNumber>;
-  struct Match {
-    const Watchers* watchers;
-    const store::Change* change;
-  };
   // A watch that could not take the events of `revision`.
   struct Held {
     enum class Needs : uint8_t { kRoom, kMemory, kDisk, kStreaming };
@@ -198,7 +195,7 @@ class WatchHub {
   // Gives changes to the watches in `index`. A revision may go on in the next run. `has_replaced`
   // is as in store::Changes. Call PlaceHeld afterwards.
   void Distribute(std::span<const ChangeRun> runs, bool has_replaced, const WatchIndex& index);
-  void DeliverMatches(const EventEncoder::Parts& encoding);
+  void DeliverWatched(const EventEncoder::Parts& encoding);
   void Deliver(const Watchers& watchers, std::span<const store::Change* const> changes,
                const EventEncoder::Parts& encoding);
   // Queues the events for one watch, or holds the watch.
@@ -267,7 +264,10 @@ class WatchHub {
   const Watch* retrying_ =
       nullptr;  // was starved of a large amount, and is on its way to try again
 
-  std::vector<Match> matches_;                 // scratch
+  // These two are about the revision that is being distributed.
+  std::vector<const store::Change*> watched_;
+  std::vector<const Watchers*> matched_;
+  uint64_t deliveries_ = 1;
   std::vector<const store::Change*> changes_;  // scratch
 };
 

@@ -102,27 +102,44 @@ void WatchHub::Distribute(std::span<const ChangeRun> runs, bool has_replaced,
   encoding.piece_bytes_max = std::min(kEventPieceBytes, options_.limits.fragment_bytes);
   for (const ChangeRun& run : runs) {
     for (const store::Change& change : run.list) {
-      if (!matches_.empty() && matches_[0].change->version.mod.main != change.version.mod.main) {
-        DeliverMatches(encoding);
-      }
-      index.Match(change.version.key,
-                  [&](const Watchers& watchers) { matches_.push_back({&watchers, &change}); });
+      if (!watched_.empty() && watched_[0]->version.mod.main != change.version.mod.main)
+        DeliverWatched(encoding);
+      bool is_watched = false;
+      index.Match(change.version.key, [&](const Watchers& watchers) {
+        is_watched = true;
+        if (std::exchange(watchers.matched_in, deliveries_) != deliveries_)
+          matched_.push_back(&watchers);
+      });
+      if (is_watched) watched_.push_back(&change);
     }
   }
-  DeliverMatches(encoding);
+  DeliverWatched(encoding);
 }
 
-void WatchHub::DeliverMatches(const EventEncoder::Parts& encoding) {
-  std::ranges::stable_sort(matches_, {}, [](const Match& match) { return match.watchers->number; });
-  for (size_t begin = 0; begin < matches_.size();) {
-    const Watchers* const watchers = matches_[begin].watchers;
-    changes_.clear();
-    for (; begin < matches_.size() && matches_[begin].watchers == watchers; ++begin) {
-      changes_.push_back(matches_[begin].change);
+// Each range finds its changes when its turn comes. A list of all pairs of a range and a change could
+// take far more memory than the ranges and the changes themselves.
+void WatchHub::DeliverWatched(const EventEncoder::Parts& encoding) {
+  const auto key_of = [](const store::Change* change) { return change->version.key; };
+  const auto sub_of = [](const store::Change* change) { return change->version.mod.sub; };
+  const bool is_in_key_order = std::ranges::is_sorted(watched_, {}, key_of);
+  if (!is_in_key_order) std::ranges::sort(watched_, {}, key_of);
+  std::ranges::sort(matched_, {}, &Watchers::number);
+  for (const Watchers* const watchers : matched_) {
+    const auto begin = std::ranges::lower_bound(watched_, *watchers->key, {}, key_of);
+    const auto end = std::partition_point(begin, watched_.end(), [&](const store::Change* change) {
+      return watchers->Contains(change->version.key);
+    });
+    if (is_in_key_order) {
+      Deliver(*watchers, {begin, end}, encoding);
+      continue;
     }
+    changes_.assign(begin, end);
+    std::ranges::sort(changes_, {}, sub_of);
     Deliver(*watchers, changes_, encoding);
   }
-  matches_.clear();
+  watched_.clear();
+  matched_.clear();
+  ++deliveries_;
 }
 
 void WatchHub::Deliver(const Watchers& watchers, std::span<const store::Change* const> changes,

@@ -45,7 +45,11 @@ struct Watchers {
   const WatchedKeys* range = nullptr;  // null: it is that one key
   bool want_replaced = false;          // one of them may want the replaced versions too
   uint64_t number = 0;                 // in the order in which the index first saw these keys
+  mutable uint64_t matched_in = 0;     // only the hub's thread uses it, to list these keys once
 
+  bool Contains(std::string_view other) const {
+    return range != nullptr ? range->Contains(other) : other == *key;
+  }
   WatchedKeys keys() const { return range != nullptr ? *range : WatchedKeys{*key, ""}; }
 };
 

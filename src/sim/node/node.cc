@@ -130,7 +130,8 @@ Status SimNode::Recover(Process* process) {
   server::ReplicaOptions replica = options_.replica;
   replica.election_ticks = raft.election_ticks;
   process->shares = std::make_unique<server::RequestShares>(
-      options_.requests, std::chrono::microseconds(options_.request_timeout_us), NoMemoryLimit());
+      options_.requests, std::chrono::microseconds(options_.request_timeout_us),
+      StandaloneBudget());
   process->replica = std::make_unique<server::Replica>(
       replica, std::make_unique<raft::Core>(raft, state, *recovered.log_store, Rng(rng_.Next())),
       recovered.summary, static_cast<server::ReplicaIo*>(this));
@@ -289,7 +290,7 @@ void SimNode::Write(uint64_t request, std::string command) {
   server::RequestShares* const shares = process_->shares.get();
   const auto claim = server::Claim::ForWrite(type, HolderOf(1 + request % kConnections));
   const auto ticket =
-      shares->AdmitWrite(server::RequestShares::TakeMemory(NoMemoryLimit(), claim, write));
+      shares->AdmitWrite(server::RequestShares::TakeMemory(StandaloneBudget(), claim, write));
   if (!ticket) return RefuseForLoad(request);
   write.done = [this, request, shares, ticket, id = write.id, process = &*process_,
                 number = ++process_->writes_taken](store::ApplyResult&& result) {

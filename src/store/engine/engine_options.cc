@@ -120,8 +120,11 @@ rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cach
   // of keys, and a miss reads 4 KiB instead of a whole table's filter.
   table.cache_index_and_filter_blocks = true;
   table.cache_index_and_filter_blocks_with_high_priority = true;
-  table.pin_l0_filter_and_index_blocks_in_cache = true;
-  table.pin_top_level_index_and_filter = true;
+  // No part of an index is pinned, because it holds whole keys, and these can be of any size.
+  table.metadata_cache_options = {
+      .top_level_index_pinning = rocksdb::PinningTier::kNone,
+      .partition_pinning = rocksdb::PinningTier::kNone,
+      .unpartitioned_pinning = rocksdb::PinningTier::kFlushedAndSimilar};
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.metadata_block_size = 4096;
   return table;

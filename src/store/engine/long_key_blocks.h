@@ -1,18 +1,17 @@
-// Keeps very long keys out of the index of a table, part of which stays in memory.
+// Keeps long keys out of the index of a table, whose top level is read in one piece.
 //
 // For each border between two blocks, the index holds what the keys on both sides have in common. Between
 // two versions of a key, that is the whole key, which can be as large as a request. So keys with a long
 // common beginning share a block, where that beginning is stored once.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <memory>
 #include <string>
 
 #include <rocksdb/flush_block_policy.h>
 #include <rocksdb/table.h>
-
-#include "store/engine/long_keys.h"
 
 namespace raftkv::store {
 
@@ -29,25 +28,36 @@ class LongKeyBlocks : public rocksdb::FlushBlockBySizePolicyFactory {
  private:
   class Policy : public rocksdb::FlushBlockPolicy {
    public:
-    // After `keys_max` keys, a block stores a whole key again.
-    Policy(rocksdb::FlushBlockPolicy* by_size, size_t keys_max)
-        : by_size_(by_size), keys_max_(keys_max) {}
+    // After `restart_keys` keys, a block stores a whole key again.
+    Policy(rocksdb::FlushBlockPolicy* by_size, size_t restart_keys)
+        : by_size_(by_size), restart_keys_(restart_keys) {}
 
     // Returns whether the record begins a new block.
     bool Update(const rocksdb::Slice& key, const rocksdb::Slice& value) override {
-      if (key.size() < kLongKeyBytes) return by_size_->Update(key, value);
-      const size_t shared = key.difference_offset(last_long_key_);
-      last_long_key_.assign(key.data(), key.size());
-      const size_t own = key.size() - shared + value.size();
-      if (own < shared && ++keys_ < keys_max_) return false;
-      keys_ = 0;
-      return by_size_->Update(key, value);
+      size_t shared = 0;
+      if (key.size() >= kKeyBytesMin) {
+        shared = key.difference_offset(last_long_key_);
+        last_long_key_.assign(key.data(), key.size());
+      }
+      // The largest keys stay together for as long as that costs no second copy.
+      const bool is_free = keys_ < restart_keys_ && key.size() + value.size() < 2 * shared;
+      const bool is_early = bytes_ < std::min(kBlockPerIndexByte * shared, kBlockBytesMax);
+      const bool begins_block = !is_free && !is_early && by_size_->Update(key, value);
+      if (begins_block) keys_ = bytes_ = 0;
+      bytes_ += key.size() + value.size() - (keys_++ % restart_keys_ == 0 ? 0 : shared);
+      return begins_block;
     }
 
    private:
+    static constexpr size_t kKeyBytesMin = 256;
+    static constexpr size_t kBlockPerIndexByte = 32;
+    static constexpr size_t kBlockBytesMax = 128 << 10;
+
     const std::unique_ptr<rocksdb::FlushBlockPolicy> by_size_;
-    const size_t keys_max_;
+    const size_t restart_keys_;
+    // These two are about the open block.
     size_t keys_ = 0;
+    size_t bytes_ = 0;
     std::string last_long_key_;
   };
 };

@@ -27,7 +27,7 @@ uint64_t StateSize::BytesInUse() const {
                                static_cast<double>(records));
 }
 
-StateSize MeasureState(Engine* engine) {
+StateSize EstimateState(Engine* engine) {
   const FamilyHandle kv = engine->kv();
   const auto property = [&](const char* name) { return engine->IntProperty(kv.get(), name); };
   StateSize size;
@@ -38,6 +38,12 @@ StateSize MeasureState(Engine* engine) {
                  property("rocksdb.num-entries-imm-mem-tables");
   size.deletions = property("rocksdb.num-deletes-active-mem-table") +
                    property("rocksdb.num-deletes-imm-mem-tables");
+  return size;
+}
+
+StateSize MeasureState(Engine* engine) {
+  const FamilyHandle kv = engine->kv();
+  StateSize size = EstimateState(engine);
   // If a table can't be read, the estimate is only less exact. Reads report the damage.
   rocksdb::TablePropertiesCollection tables;
   engine->db()->GetPropertiesOfAllTables(kv.get(), &tables).PermitUncheckedError();

@@ -23,7 +23,9 @@ struct StateSize {
 // Returns the size of the memtables of `kv`.
 uint64_t UnflushedBytes(Engine* engine, rocksdb::ColumnFamilyHandle* kv);
 
-// May wait for the disk, if a table is not open.
+// Has the right Bytes(), but counts only the records in memory.
+StateSize EstimateState(Engine* engine);
+// Counts those of the tables too. May wait for the disk, if one is not open.
 StateSize MeasureState(Engine* engine);
 
 }  // namespace raftkv::store

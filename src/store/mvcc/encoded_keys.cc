@@ -12,6 +12,7 @@
 #include "common/coding.h"
 #include "common/files/spill_files.h"
 #include "common/machine/buffer_pool.h"
+#include "common/machine/thresholds.h"
 
 namespace raftkv::store {
 namespace {
@@ -206,7 +207,7 @@ void EncodedKeys::AddMessage(int field, const mvccpb::KeyValue& kv) {
 void EncodedKeys::MoveList(int field, google::protobuf::RepeatedPtrField<mvccpb::KeyValue>* kvs) {
   size_t bytes = 0;
   for (const mvccpb::KeyValue& kv : *kvs) bytes += kv.ByteSizeLong();
-  if (bytes >= kSmallListBytes) {
+  if (bytes >= Threshold(kSmallListBytes, 32)) {
     for (mvccpb::KeyValue& kv : *kvs) {
       const mvccpb::KeyValue freed_soon = std::move(kv);
       AddMessage(field, freed_soon);
@@ -225,7 +226,7 @@ void EncodedKeys::MoveFrom(etcdserverpb::DeleteRangeResponse* deletion) {
 }
 
 void EncodedKeys::MoveFrom(etcdserverpb::PutResponse* put) {
-  if (put->has_prev_kv() && put->prev_kv().ByteSizeLong() >= kSmallListBytes) {
+  if (put->has_prev_kv() && put->prev_kv().ByteSizeLong() >= Threshold(kSmallListBytes, 32)) {
     AddMessage(etcdserverpb::PutResponse::kPrevKvFieldNumber, put->prev_kv());
     put->clear_prev_kv();
   }

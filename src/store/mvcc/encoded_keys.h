@@ -1,7 +1,7 @@
 // Writes the keys of a response straight in protobuf's wire format.
 //
-// Building the messages first would copy each value once more, and need the memory twice. Under a
-// memory limit, the keys of a large answer go on into a temporary file.
+// Building the messages first would copy each value once more, and need the memory twice. The keys
+// of a large answer go on into a temporary file.
 #pragma once
 
 #include <cstddef>

@@ -326,3 +326,26 @@ def test_doctor_says_when_a_quota_will_be_full(cluster):
     wait_until(grow_and_ask, "doctor looks ahead", 60, 1)
     use = quotas(node)["/soon/"]
     assert use["full_in_seconds"] == pytest.approx((10000 - use["keys"]) / use["keys_per_second"], abs=1)
+
+
+@pytest.mark.parametrize("limit", ["--keys=300", "--bytes=6000"])
+def test_undo_gets_on_under_a_full_quota_if_the_old_state_fits(make_cluster, limit):
+    node = make_cluster(1).start().nodes[0]
+    set_quota(node, "q/", limit)
+
+    def put_all(keys, value):
+        for key in keys:
+            revision = node.client.put(key, value).header.revision
+        return revision
+
+    old, new = ([b"q/%s%03d" % (letter, n) for n in range(200)] for letter in (b"a", b"z"))
+    kept = [b"q/y%03d" % n for n in range(100)]
+    put_all(kept, bytes(4))
+    revision = put_all(old, bytes(19))
+    before = {kv.key: kv.value for kv in node.client.prefix(b"q/").kvs}
+    node.client.delete(b"q/a", b"q/b")
+    put_all(kept, bytes(30))
+    put_all(new[:197], bytes(6))
+    assert "quota exceeded" in error_of(node.client.txn, success=[op_put(key, bytes(19)) for key in old[:4]])[1]
+    raftkvctl([node], "undo", "--prefix", "q/", "--rev", str(revision), "--yes")
+    assert {kv.key: kv.value for kv in node.client.prefix(b"q/").kvs} == before

@@ -11,12 +11,12 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 import pytest
 from harness import auth, gateway
-from harness.client import error_of
+from harness.client import error_of, op_delete, op_put, op_range, rpc
 from harness.gateway import b64
 from harness.lease import Leases
 from harness.sanitizers import patient
 from harness.services import Service
-from harness.tools import asked, raftkvctl, wait_for_event
+from harness.tools import asked, raftkvctl, run_raftkvctl, wait_for_event
 from harness.wait import wait_until
 from harness.watch import WatchStream
 
@@ -90,6 +90,53 @@ def test_a_client_far_over_its_rate_is_refused_but_keeps_its_leases(single):
     assert "LIMIT" not in raftkvctl([single], "clients")
     wait_for_event(single, "the address 127.0.0.1 was limited to 1000 bytes per second")
     wait_for_event(single, "the limit on the address 127.0.0.1 was removed")
+
+
+def test_what_frees_space_or_lets_others_go_on_is_never_held_up(single):
+    client = single.client
+    for number in range(30):
+        client.put(b"k%02d" % number, b"v")
+    lease = Leases(client).grant(600).ID
+    locks = Service(client, "v3lockpb.Lock")
+    held = locks.Lock(name=b"lock", lease=lease).key
+    stream = WatchStream(client)
+    watch = stream.create(b"quiet").watch_id
+    limit(single, OWN, "--bytes=1kB", "--requests=1")
+    client.put(b"large", bytes(1_000_000))  # takes 1,000 s to pay for
+    assert "is limited to" in error_of(client.get, b"k00")[1]
+
+    raftkvctl([single], "compact", "now")
+    raftkvctl([single], "del", "k00")
+    locks.Unlock(key=held)
+    for number in range(1, 20):  # as the Mutex of etcd's Go client unlocks
+        assert client.delete(b"k%02d" % number).deleted == 1
+    exists = rpc.Compare(key=b"k20", target="VERSION", result="EQUAL", version=1)
+    assert client.txn([exists], [op_delete(b"k20")], [op_range(b"k20")]).succeeded  # as Kubernetes deletes
+    assert rest(single, "DELETE", "/v1/kv/k21")[0] == 200
+    assert gateway.get(single, "/v3/kv/deleterange", {"key": b64(b"k22")})["deleted"] == "1"
+    assert client.delete(b"k", b"l", prev_kv=True).deleted == 7
+    with stream:
+        stream.cancel(watch)
+        wait_until(lambda: single.metric("raftkv_watches") == 0, "the watch is cancelled")
+    revision = client.txn([], [op_put(b"compact_rev_key", b"1")], [op_range(b"compact_rev_key")]).header.revision
+    client.compact(revision)  # these two are Kubernetes' compaction
+    assert "is limited to" in error_of(client.txn, [], [op_delete(b"large"), op_put(b"k", b"v")])[1]
+
+
+def test_deletes_that_delete_nothing_are_limited(single):
+    limit(single, OWN, "--requests=20")
+    start = time.monotonic()
+    for _ in range(42):
+        single.client.delete(b"absent", timeout_s=30)
+    assert time.monotonic() - start > 0.9  # the first 21 pass at once
+
+
+def test_a_limit_on_a_misspelt_user_is_refused(single):
+    auth.add_users(single.client)
+    refused = run_raftkvctl([single], "limit", "set", "--user=uu", "--requests=5")
+    assert refused.returncode != 0 and b"there is no user uu" in refused.stderr
+    assert raftkvctl([single], "limit", "list") == "no limits\n"
+    limit(single, "--user=u", "--requests=5")
 
 
 def test_the_api_takes_only_addresses_that_can_match(single):

@@ -1,14 +1,17 @@
 """A node follows a memory limit that changes while it runs, or between two starts."""
 
+import contextlib
 import pathlib
+import socket
 import subprocess
 
 import pytest
 from harness.client import Client, attempt, op_put
 from harness.cluster import STEADY
+from harness.raw_grpc import DATA, END_STREAM, SETTINGS, begin, frame, prefix
 from harness.tools import raftkvctl
 from harness.wait import wait_until
-from memory_limit import LIMIT, MARKS, RANDOM, assert_peak_below, at_once
+from memory_limit import LIMIT, MARKS, RANDOM, assert_peak_below, at_once, field
 
 pytestmark = MARKS
 
@@ -38,10 +41,27 @@ def get_all(node):
         assert node.client.range(b"%d" % number, timeout_s=60).kvs[0].value == RANDOM
 
 
-def test_the_memory_of_a_small_machine_is_a_limit(make_cluster, tmp_path):
+@pytest.mark.parametrize("memory_bytes", [LIMIT, 2 << 30, 1 << 40])
+def test_the_memory_of_any_machine_is_a_limit(make_cluster, tmp_path, memory_bytes):
     node = make_cluster(1).nodes[0]
-    imitate_machine(node, tmp_path, LIMIT)
-    assert node.start().wait_ready().metric("raftkv_memory_limit_bytes") == LIMIT
+    imitate_machine(node, tmp_path, memory_bytes)
+    assert node.start().wait_ready().metric("raftkv_memory_limit_bytes") == memory_bytes
+
+
+@pytest.mark.quiet
+def test_six_lists_of_900_mb_that_nobody_reads_fit_a_machine_of_2_gib(make_cluster, tmp_path):
+    node = make_cluster(1, **STEADY).nodes[0]
+    imitate_machine(node, tmp_path, 2 << 30)
+    put_some(node.start().wait_ready(), 600)
+    request = field(1, b"0") + field(2, b":")
+    with contextlib.ExitStack() as clients:
+        for _ in range(6):
+            clients.enter_context(socket.create_connection(("127.0.0.1", node.client_port))).sendall(
+                b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, b"", 0) + begin(1, "/etcdserverpb.KV/Range")
+                + frame(DATA, prefix(len(request)) + request, flags=END_STREAM))
+        wait_until(lambda: node.metric("raftkv_scan_slices_total") >= 1800, "three of the lists are read", 120)
+        node.client.put(b"small", b"v")
+        assert_peak_below(node, 2 << 30)
 
 
 def test_full_caches_shrink_when_a_limit_is_set_and_grow_when_it_is_raised(make_cluster, tmp_path):

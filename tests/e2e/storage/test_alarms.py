@@ -1,14 +1,15 @@
-"""A member whose data differs from the others', though every check of its start passes."""
+"""The alarms for a member whose data differs from the others', and for data beyond --quota-backend-bytes."""
 
 import json
+import os
 import subprocess
 import threading
 
 import grpc
 import pytest
-from harness.client import Client, RpcFailed
+from harness.client import Client, RpcFailed, attempt
 from harness.cluster import BIN_DIR
-from harness.tools import id_text, member_id, raftkvctl, replace_member
+from harness.tools import id_text, member_id, raftkvctl, replace_member, run_raftkvctl
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -118,3 +119,27 @@ def test_a_member_with_other_data_is_named_and_replaced(make_cluster):
         wait_until(lambda node=node: accepted(node), f"{node} takes writes again", 10)
     cluster.assert_same_contents()
     raftkvctl(cluster.nodes, "hashkv", "--cluster")
+
+
+def test_quota_backend_bytes_raises_the_alarm_until_the_data_has_shrunk(make_cluster):
+    cluster = make_cluster(3, quota_backend_bytes="32MiB").start()
+    node = cluster.follower()
+    assert node.client.invoke("Maintenance/Status").dbSizeQuota == 32 << 20
+    with pytest.raises(RpcFailed, match="RESOURCE_EXHAUSTED: etcdserver: mvcc: database space exceeded"):
+        for written in range(400):
+            node.client.put(b"k%d" % written, os.urandom(500_000), timeout_s=30)
+    assert 25_000_000 < written * 500_000 < 50_000_000
+    assert "NOSPACE" in raftkvctl([node], "alarm", "list")
+    assert "its --quota-backend-bytes is 34 MB" in run_raftkvctl([node], "doctor").stdout.decode()
+
+    node.client.compact(node.client.delete(b"k", b"l").header.revision, physical=True, timeout_s=60)
+    for each in cluster.nodes:
+        each.client.invoke("Maintenance/Defragment", 60)
+    wait_until(lambda: attempt(node.client.put, b"k", b"v"), "puts are taken again", 30)
+
+
+@pytest.mark.parametrize("off", [0, -1])
+def test_quota_backend_bytes_can_be_turned_off_as_in_etcd(make_cluster, off):
+    node = make_cluster(1, quota_backend_bytes=off).start().nodes[0]
+    node.client.put(b"k", b"v")
+    assert node.client.invoke("Maintenance/Status").dbSizeQuota > 100 << 20

@@ -72,8 +72,7 @@ def test_a_clock_that_is_a_year_ahead_after_a_restart_costs_no_history(make_clus
 
 
 def test_doctor_says_when_the_disk_will_be_full_and_why(make_cluster, tmp_path):
-    node = single_node(make_cluster, quota_backend_bytes=1 << 20)
-    node.wait_for_log("raftkvctl quota set PREFIX")
+    node = single_node(make_cluster)
     begin = time.monotonic()
     node.client.compact(node.client.put(b"/app/secret-name", b"").header.revision)
     assert findings(node)["forecast"]["fact"].startswith("not known yet") or time.monotonic() - begin >= 10
@@ -91,8 +90,6 @@ def test_doctor_says_when_the_disk_will_be_full_and_why(make_cluster, tmp_path):
                         r'versions; 100% of that is under the prefix "/app/secret-name"', said["forecast"]["fact"])
     assert said["forecast"]["level"] == said["history"]["level"] == "warning"
     assert "--auto-compaction-retention" in said["history"]["advice"]
-    assert "exceeds its --quota-backend-bytes" in said["etcd's quota"]["fact"]
-    assert "raftkvctl quota set PREFIX" in said["etcd's quota"]["advice"]
 
     def bundle_with_forecast():
         (tmp_path / "bundle").unlink(missing_ok=True)

@@ -114,7 +114,7 @@ class WholeApiTest : public RaftLoopTest {
   static MaintenanceWork Work() {
     MaintenanceWork work;
     work.defragment = [](const std::function<bool()>&) { return Status::Ok(); };
-    work.room_bytes = [] { return 0; };
+    work.size_limit = [](uint64_t) { return 0; };
     work.backup = [](const BackupRequest&, const WriteBackupPiece& write) {
       return write("a backup");
     };

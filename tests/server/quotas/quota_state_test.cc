@@ -30,7 +30,7 @@ class QuotaStateTest : public testing::Test {
   QuotaState::Time now_;
 };
 
-TEST_F(QuotaStateTest, TakesKeysUpToTheLimitAndReopensWithAMargin) {
+TEST_F(QuotaStateTest, TakesWhatFitsAndCountsAsFullWithinAMargin) {
   SetLimits(100, {});
   Use(99, 0);
   EXPECT_EQ(state_.Judge({1, 5}), kAdmit);
@@ -38,14 +38,15 @@ TEST_F(QuotaStateTest, TakesKeysUpToTheLimitAndReopensWithAMargin) {
   Use(100, 0);
   EXPECT_EQ(state_.Judge({0, 1'000'000}), kAdmit);
   Use(96, 0);
-  EXPECT_EQ(state_.Judge({1, 5}), kRefuse);
-  const Status error = state_.Refuse({1, 5});
-  EXPECT_THAT(
-      error.message(),
-      testing::HasSubstr(R"("/p/\xff" is full (its limit on keys is 100, and it reopens at 95);)"));
+  EXPECT_TRUE(state_.is_full());
+  EXPECT_EQ(state_.Judge({4, 5}), kAdmit);
+  EXPECT_EQ(state_.Judge({5, 5}), kRefuse);
+  const Status error = state_.Refuse({5, 5});
+  EXPECT_THAT(error.message(),
+              testing::HasSubstr(R"("/p/\xff" is full (its limit on keys is 100);)"));
   EXPECT_EQ(ReasonOfText(error.message()), Reason::kQuotaExceeded);
   Use(95, 0);
-  EXPECT_EQ(state_.Judge({5, 5}), kAdmit);
+  EXPECT_FALSE(state_.is_full());
 }
 
 TEST_F(QuotaStateTest, AWriteGetsRoomForItsWorstCaseUnderEachLimitThatHasIt) {

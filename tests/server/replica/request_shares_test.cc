@@ -27,7 +27,8 @@ class ModelLog {
   using Time = RequestShares::Time;
 
   explicit ModelLog(const RequestLimits& limits = {}, size_t count = 1) {
-    while (members_.size() < count) members_.emplace_back(limits, kShareTimeout, NoMemoryLimit());
+    while (members_.size() < count)
+      members_.emplace_back(limits, kShareTimeout, StandaloneBudget());
   }
   RequestShares& shares() { return members_.front(); }
 
@@ -38,7 +39,8 @@ class ModelLog {
                        .command = std::string(bytes, 'x'),
                        .deadline = now + kShareTimeout,
                        .client_left = &has_left};
-    const auto ticket = member.AdmitWrite(RequestShares::TakeMemory(NoMemoryLimit(), claim, write));
+    const auto ticket =
+        member.AdmitWrite(RequestShares::TakeMemory(StandaloneBudget(), claim, write));
     if (!ticket) return false;
     writes_[write.id] = {*ticket, now, repeats};
     if (member.BeginOrKeep(*ticket, &write, now)) Enter(write);
@@ -210,7 +212,7 @@ TEST(RequestShares, AtALimitOnlyTheClientThatHoldsTheMostIsRefused) {
 }
 
 TEST(RequestShares, ReadsShareTheRoomAndProbesHaveTheirOwn) {
-  RequestShares shares({.requests_max = 80}, kShareTimeout, NoMemoryLimit());
+  RequestShares shares({.requests_max = 80}, kShareTimeout, StandaloneBudget());
   const Claim careless = Claim::ForRead(ReadNeeds::kEverything, {1, 1});
   std::optional<RequestShares::Ticket> last;
   for (int i = 0; i < 80; ++i) ASSERT_TRUE(last = shares.AdmitRead(careless));
@@ -245,14 +247,14 @@ TEST(RequestShares, ALongBurstIsWorkedOffUnlessItsClientHasLeft) {
 }
 
 TEST(RequestShares, AQuietUserOvertakesABusyOneOnlyOnAnotherConnection) {
-  RequestShares shares({}, kShareTimeout, NoMemoryLimit());
+  RequestShares shares({}, kShareTimeout, StandaloneBudget());
   const RequestShares::Time now{std::chrono::hours(1)};
   std::map<uint64_t, RequestShares::Ticket> tickets;
   std::vector<uint64_t> begun;
   const auto send = [&](uint64_t id, Holder holder, size_t bytes) {
     ReplicaWrite write{.id = id, .command = std::string(bytes, 'x')};
     const Claim claim{Claim::kClient, holder};
-    tickets[id] = *shares.AdmitWrite(RequestShares::TakeMemory(NoMemoryLimit(), claim, write));
+    tickets[id] = *shares.AdmitWrite(RequestShares::TakeMemory(StandaloneBudget(), claim, write));
     if (shares.BeginOrKeep(tickets[id], &write, now)) begun.push_back(id);
   };
   for (uint64_t id = 1; id <= 8; ++id) send(id, {.client = 1, .connection = 1}, 1 << 20);

@@ -129,13 +129,14 @@ TEST_F(ForecastTest, ABundleHidesTheKey) {
   EXPECT_THAT(json.dump(), testing::Not(testing::HasSubstr("secret-name")));
 }
 
-TEST_F(ForecastTest, EtcdsQuotaIsReportedOnlyIfItWasGiven) {
-  EXPECT_TRUE(CheckIgnoredQuota(cluster_).empty());
+TEST_F(ForecastTest, EtcdsQuotaIsReportedWhenTheDataComesNearIt) {
+  Leader()->mutable_status()->set_dbsize(30'000'000);
+  EXPECT_TRUE(CheckBackendQuota(cluster_).empty());
+  Leader()->set_quota_backend_bytes(64'000'000);
+  EXPECT_TRUE(CheckBackendQuota(cluster_).empty());
   Leader()->set_quota_backend_bytes(32'000'000);
-  EXPECT_THAT(Printed(CheckIgnoredQuota(cluster_)), Says("warning", "has no effect on n1"));
-  Leader()->mutable_status()->set_dbsize(200'000'000);
-  EXPECT_THAT(Printed(CheckIgnoredQuota(cluster_)),
-              Says("warning", "200 MB of data, which exceeds its --quota-backend-bytes of 32 MB"));
+  EXPECT_THAT(Printed(CheckBackendQuota(cluster_)),
+              Says("warning", "30 MB of data, and its --quota-backend-bytes is 32 MB"));
 }
 
 }  // namespace

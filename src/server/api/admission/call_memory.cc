@@ -28,15 +28,11 @@ Admission AdmissionOf(std::string_view path, bool is_stream, MemoryBudget* budge
   return admission;
 }
 
-// Streams count even without a limit, because they may still be open when one is set.
-bool CallMemory::Open() { return (!is_stream() && !admission_.budget->is_limited()) || Reserve(0); }
-
 bool CallMemory::Reserve(size_t bytes) {
   const bool is_large = bytes > 2 * MemoryBudget::kSmallBytes;
   // A stream has one request at a time, and a refusal would end all its watches.
   if (is_stream()) return Hold(0, is_large ? bytes : 0);
-  if (is_large) return Hold(0, bytes);
-  return !admission_.budget->is_limited() || Hold(bytes, 0);
+  return is_large ? Hold(0, bytes) : Hold(bytes, 0);
 }
 
 bool CallMemory::Hold(size_t kept_bytes, size_t pool_bytes) {
@@ -59,9 +55,7 @@ bool CallMemory::Hold(size_t kept_bytes, size_t pool_bytes) {
 bool CallMemory::Parse(std::string_view bytes, google::protobuf::Message* request) {
   constexpr size_t kTinyBytes = 48;
   constexpr size_t kExcerptFromBytes = 1 << 20;
-  const bool is_limited = admission_.budget->is_limited();
-  if (bytes.size() <= (is_limited ? kTinyBytes : MemoryBudget::kSmallBytes))
-    return ParseGrpcRequest(bytes, request);
+  if (bytes.size() <= kTinyBytes) return ParseGrpcRequest(bytes, request);
   const std::optional<size_t> overhead = ParsingOverhead(bytes, request->GetDescriptor());
   if (!overhead) return false;
   if (*overhead >= kExcerptFromBytes &&

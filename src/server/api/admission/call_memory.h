@@ -18,7 +18,7 @@ namespace raftkv::server {
 
 // Says how the calls of one method are admitted.
 struct Admission {
-  MemoryBudget* budget = NoMemoryLimit();
+  MemoryBudget* budget = StandaloneBudget();
   int txn_ops_max = store::kTxnOpsMax;
   MemoryBudget::Rank rank = MemoryBudget::kCall;
   size_t call_bytes = 0;  // what an open call takes without its request
@@ -44,7 +44,7 @@ class CallMemory {
     request_.SetHolder(holder);
   }
   // Counts the call itself.
-  bool Open();
+  bool Open() { return Reserve(0); }
   // Counts a request in place of the previous one, and parses it as ParseGrpcRequest does. Of a large
   // transaction that is invalid, `request` gets only an excerpt (txn_excerpt.h).
   bool Parse(std::string_view bytes, google::protobuf::Message* request);

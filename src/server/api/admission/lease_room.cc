@@ -5,7 +5,6 @@
 namespace raftkv::server {
 
 bool LeaseRoom::Take(uint64_t client, uint64_t bytes) {
-  if (!budget_->is_limited()) return budget_->Take(MemoryBudget::kLeases, bytes);
   const uint64_t reserve =
       ShareLedger::ReserveFor(budget_->LastingShare(MemoryBudget::kLeases)) / 8;
   const Holder holder{client};

@@ -44,7 +44,7 @@ class QuotaLedger {
   // Returns what collects a write's growth under the present quotas.
   store::PrefixChanges NoGrowth();
   // Judges a write that adds `growth` now, and `most` in any state. Only a refusal that `is_final` is
-  // counted, and can close a prefix.
+  // counted, and can make a prefix count as full.
   Decision Decide(const store::PrefixChanges& growth, const store::PrefixChanges& most,
                   bool is_final, Time now);
   // Call this when the write has its result.

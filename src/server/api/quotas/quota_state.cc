@@ -26,7 +26,7 @@ void QuotaState::Limit::Set(bool exists, uint64_t value) {
 }
 
 void QuotaState::Limit::Observe(int64_t use) {
-  is_full = most && (use >= *most || (is_full && use > reopens_at()));
+  is_full = most && (use >= *most || (is_full && use > full_above()));
 }
 
 void QuotaState::SetRule(const raftkvpb::Quota& quota) {
@@ -83,12 +83,10 @@ Status QuotaState::Refuse(store::KeysAndBytes growth) {
   const bool is_for_keys = !keys_.Takes(count_.use.keys, growth.keys);
   Limit& limit = is_for_keys ? keys_ : bytes_;
   const int64_t use = is_for_keys ? count_.use.keys : count_.use.bytes;
-  // One large write must not close a prefix that has room for many small ones.
-  if (use > limit.reopens_at()) limit.is_full = true;
-  std::string figures =
+  // One large write does not make a prefix full that has room for many small ones.
+  if (use > limit.full_above()) limit.is_full = true;
+  const std::string figures =
       fmt::format("its limit on {} is {}", is_for_keys ? "keys" : "bytes", limit.most.value_or(0));
-  if (limit.is_full && limit.reopens_at() >= 0)
-    figures += fmt::format(", and it reopens at {}", limit.reopens_at());
   return {Code::kResourceExhausted,
           fmt::format("{}: {} {} ({}); delete keys there, or raise it with 'raftkvctl quota set'",
                       TextOfReason(Reason::kQuotaExceeded), QuotaName(rule_),

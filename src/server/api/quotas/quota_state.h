@@ -22,10 +22,11 @@ enum class QuotaVerdict : uint8_t {
 
 // Holds what one member knows about one quota. Not thread-safe.
 //
-// A limit is *full* once the use has reached it, or has come so near that a write was refused. It then
-// stays full until the use has fallen by a margin, so that a flood does not open and close it all the
-// time. Clients often must write before they can delete, as Kubernetes does to mark an object as
-// deleted. So existing keys may still grow a little, by one more margin in all.
+// A write is admitted if it fits. Clients often must write before they can delete, as Kubernetes does to
+// mark an object as deleted. So existing keys may still grow a little beyond the limit, by a margin.
+//
+// A limit is reported as *full* once the use has reached it, or has come so near that a write was
+// refused. It stays so until the use has fallen by a margin, so that the report does not flap.
 class QuotaState {
  public:
   using Time = std::chrono::steady_clock::time_point;
@@ -52,7 +53,7 @@ class QuotaState {
   // Takes note that a write is refused, and returns the error for its client.
   Status Refuse(store::KeysAndBytes growth);
 
-  // Returns a line for the timeline if the quota has become full or has reopened. A quota that keeps
+  // Returns a line for the timeline if the quota has become full or has room again. A quota that keeps
   // doing both gets two lines a minute.
   std::optional<std::string> TakeNews();
   bool is_full() const { return keys_.is_full || bytes_.is_full; }
@@ -68,11 +69,11 @@ class QuotaState {
     int64_t EndOfMargin(int64_t lowest_use) const {
       return std::max(most.value_or(0), lowest_use) + margin();
     }
-    int64_t reopens_at() const { return most.value_or(0) - std::max<int64_t>(margin(), 1); }
+    int64_t full_above() const { return most.value_or(0) - std::max<int64_t>(margin(), 1); }
     void Set(bool exists, uint64_t value);
     void Observe(int64_t use);
     bool Takes(int64_t use, int64_t growth) const {
-      return growth <= 0 || !most || (!is_full && use + growth <= *most);
+      return growth <= 0 || !most || use + growth <= *most;
     }
   };
   struct Sample {

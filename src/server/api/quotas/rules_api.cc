@@ -7,14 +7,32 @@
 #include <vector>
 
 #include "common/events/events.h"
+#include "common/formats/terminal.h"
 #include "common/net/canonical_host.h"
 #include "server/activity/client_rates.h"
 
 namespace raftkv::server {
 
-// No alarm forbids this: a quota is most needed when the disk is full.
 void RulesApi::Change(raftkvpb::RuleChange change, const RequestContext& context,
                       Done<raftkvpb::RuleChangeResponse> done) {
+  const raftkvpb::ClientLimit& limit = change.rule().client_limit();
+  if (change.remove() || limit.kind() != raftkvpb::ClientLimit::USER || limit.name().empty())
+    return Propose(std::move(change), context, std::move(done));
+  // A limit on a misspelt name would limit nobody. The user may just have been added at another member.
+  const auto check = [this, change, context, done = std::move(done)](Status caught_up) {
+    if (!caught_up.ok()) return done(std::move(caught_up), {});
+    const std::string& name = change.rule().client_limit().name();
+    if (store_->auth()->FindUser(name) != nullptr) return Propose(change, context, done);
+    done({Code::kFailedPrecondition, "raftkv: there is no user " + EscapeControls(name) +
+                                         "; 'raftkvctl user list' shows the names"},
+         {});
+  };
+  path_->Barrier(ReadNeeds::kSettings, check);
+}
+
+// No alarm forbids this: a quota is most needed when the disk is full.
+void RulesApi::Propose(raftkvpb::RuleChange change, const RequestContext& context,
+                       Done<raftkvpb::RuleChangeResponse> done) {
   change.DiscardUnknownFields();
   std::string event;  // Quotas get theirs from each member's ledger.
   if (change.rule().has_client_limit()) {

@@ -21,6 +21,9 @@ class RulesApi {
               Done<raftkvpb::QuotasResponse> done);
 
  private:
+  void Propose(raftkvpb::RuleChange change, const RequestContext& context,
+               Done<raftkvpb::RuleChangeResponse> done);
+
   RequestPath* const path_;
   const store::KvStore* const store_;
   QuotaGuard* const quotas_;

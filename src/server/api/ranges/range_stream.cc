@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/coding.h"
+#include "common/machine/thresholds.h"
 #include "rpc.pb.h"
 #include "server/api/ranges/range_pager.h"
 #include "server/api/read_lanes.h"
@@ -67,7 +68,7 @@ class RangeStreamCall final : public StreamCall::Handler {
     // Clients don't repeat a stream by themselves, so only its first scan may be refused.
     context.continues_scan = has_scanned_;
     if (page_bytes == kStreamPageBytes) has_scanned_ = true;
-    if (pager_.has_pages()) context.page_bytes = page_bytes;
+    if (pager_.has_pages()) context.page_bytes = Threshold(page_bytes, 64);
     const auto on_page = [this](const Status& status, Response&& response) {
       if (!status.ok()) return call_->Finish(status);
       OnPage(std::move(response));

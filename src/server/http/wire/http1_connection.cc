@@ -115,7 +115,6 @@ void Http1Connection::Receive() {
 bool Http1Connection::CountRequest() {
   // An idle connection is counted with room for a request of this size, so probes always pass.
   constexpr size_t kIncludedBytes = 2 << 10;
-  if (!resources_->limits.memory->is_limited()) return true;
   request_memory_.SetHolder(origin_.holder());
   if (input_.empty()) input_.shrink_to_fit();
   const HttpRequest& request = reader_.request();

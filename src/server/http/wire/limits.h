@@ -24,7 +24,7 @@ struct HttpLimits {
   // At most so many lists begin at a time, and so many of their later pages are read.
   size_t lists_at_once = 256;
   // Lowers the last three, and counts the connections.
-  MemoryBudget* memory = NoMemoryLimit();
+  MemoryBudget* memory = StandaloneBudget();
 
   Time idle{60'000};    // between two requests
   Time head{10'000};    // for the request line and headers as a whole

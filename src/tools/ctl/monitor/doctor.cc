@@ -59,7 +59,7 @@ class Examination {
           &Examination::Syncs);
     Check("disk space", "there is room for the data to double", &Examination::Space);
     findings_.push_back(CheckForecast(overview_, growth_));
-    std::ranges::move(CheckIgnoredQuota(overview_), std::back_inserter(findings_));
+    std::ranges::move(CheckBackendQuota(overview_), std::back_inserter(findings_));
     Check("limits", "there are enough file descriptors", &Examination::Limits);
     Check("certificates", "no member's certificate expires within 30 days",
           &Examination::Certificates);

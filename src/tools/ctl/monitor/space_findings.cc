@@ -242,39 +242,27 @@ Finding CheckForecast(const raftkvpb::OverviewResponse& overview, const Growth& 
                                 : "no disk will be full within 10 years"),
             ""};
   }
-  const std::string fact =
-      fmt::format("{}the disk of {} will be full in {}: {}", basis, NameOf(*forecast->member),
-                  FormatForecast(forecast->full_in_s), DescribeGrowth(*forecast, *growth));
+  const raftkvpb::MemberOverview& first = *forecast->member;
+  const bool is_quota = MetricOf(first, "raftkv_db_quota_bytes") ==
+                        static_cast<double>(first.report().quota_backend_bytes());
+  const std::string fact = fmt::format(
+      "{}the {} of {} will be full in {}: {}", basis, is_quota ? "--quota-backend-bytes" : "disk",
+      NameOf(first), FormatForecast(forecast->full_in_s), DescribeGrowth(*forecast, *growth));
   if (forecast->full_in_s >= kWarnsWithinS) return {Finding::Level::kOk, kCheck, fact, ""};
   return {Finding::Level::kWarning, kCheck, fact, AdviceOnGrowth(*forecast, *growth)};
 }
 
-std::vector<Finding> CheckIgnoredQuota(const raftkvpb::OverviewResponse& overview) {
-  constexpr char kCheck[] = "etcd's quota";
-  constexpr char kAdvice[] =
-      "raftkv does not enforce this flag: the data may grow until the disk is full. To limit it, "
-      "use 'raftkvctl quota set PREFIX --bytes N', and remove the flag.";
+std::vector<Finding> CheckBackendQuota(const raftkvpb::OverviewResponse& overview) {
   std::vector<Finding> findings;
-  std::vector<std::string> within;
   for (const raftkvpb::MemberOverview& member : overview.members()) {
     const uint64_t quota = member.report().quota_backend_bytes();
     const auto size = static_cast<uint64_t>(member.report().status().dbsize());
-    if (quota == 0) continue;
-    if (size <= quota) {
-      within.push_back(NameOf(member));
-      continue;
-    }
-    findings.push_back(
-        {Finding::Level::kWarning, kCheck,
-         fmt::format(
-             "{} has {} of data, which exceeds its --quota-backend-bytes of {}, and it still "
-             "takes writes",
-             NameOf(member), HumanBytes(size), HumanBytes(quota)),
-         kAdvice});
-  }
-  if (!within.empty()) {
-    findings.push_back({Finding::Level::kWarning, kCheck,
-                        "--quota-backend-bytes has no effect on " + Join(within, ", "), kAdvice});
+    if (quota == 0 || size < quota / 5 * 4) continue;
+    findings.push_back({Finding::Level::kWarning, "size of the data",
+                        fmt::format("{} has {} of data, and its --quota-backend-bytes is {}",
+                                    NameOf(member), HumanBytes(size), HumanBytes(quota)),
+                        "Above that, puts are refused. Delete keys, use 'raftkvctl compact' and "
+                        "'raftkvctl defrag', or raise the flag."});
   }
   return findings;
 }

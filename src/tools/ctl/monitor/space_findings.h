@@ -20,7 +20,7 @@ Growth FetchGrowth(Client* client, const raftkvpb::OverviewResponse& overview);
 Finding CheckCompaction(const raftkvpb::OverviewResponse& overview, const Growth& growth);
 Finding CheckForecast(const raftkvpb::OverviewResponse& overview, const Growth& growth);
 
-// Returns nothing unless a member was given --quota-backend-bytes.
-std::vector<Finding> CheckIgnoredQuota(const raftkvpb::OverviewResponse& overview);
+// Returns nothing unless a member's data is near its --quota-backend-bytes.
+std::vector<Finding> CheckBackendQuota(const raftkvpb::OverviewResponse& overview);
 
 }  // namespace raftkv::tools::ctl

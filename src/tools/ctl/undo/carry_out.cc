@@ -54,26 +54,33 @@ class StepWriter {
   Status WriteAll(StepFile* steps, uint64_t writes) {
     Progress progress("undoing", "keys", writes);
     // Kubernetes deletes an object whose owner is missing, and owners are created first.
-    RAFTKV_RETURN_IF_ERROR(choices_.deleted_only ? steps->SortByCreation() : steps->Rewind());
+    if (choices_.deleted_only) RAFTKV_RETURN_IF_ERROR(steps->SortByCreation());
+    // In this order, no state on the way is larger than both the first and the last. So quotas hold it.
+    RAFTKV_RETURN_IF_ERROR(WriteSome(steps, /*that_free_room=*/true, &progress));
+    return WriteSome(steps, /*that_free_room=*/false, &progress);
+  }
+
+ private:
+  Status WriteSome(StepFile* steps, bool that_free_room, Progress* progress) {
+    RAFTKV_RETURN_IF_ERROR(steps->Rewind());
     std::vector<Step> batch;
     size_t bytes = 0;
     for (;;) {
       RAFTKV_ASSIGN_OR_RETURN(std::optional<Step> step, steps->Next());
-      if (!step) return Write(batch);
-      if (!step->writes()) continue;
-      const size_t more = 2 * step->kv.key().size() + step->kv.value().size();
-      if (batch.size() == kBatchStepsMax || bytes + more > kBatchBytesMax) {
+      if (step && (!step->writes() || step->frees_room != that_free_room)) continue;
+      const size_t more = step ? 2 * step->kv.key().size() + step->kv.value().size() : 0;
+      if (!step || batch.size() == kBatchStepsMax || bytes + more > kBatchBytesMax) {
         RAFTKV_RETURN_IF_ERROR(Write(batch));
-        progress.Add(batch.size());
+        progress->Add(batch.size());
         batch.clear();
         bytes = 0;
       }
+      if (!step) return Status::Ok();
       bytes += more;
       batch.push_back(*std::move(step));
     }
   }
 
- private:
   // Halves a batch that fails, until the keys that are to blame stand alone.
   Status Write(std::span<Step> steps) {
     if (steps.empty()) return Status::Ok();

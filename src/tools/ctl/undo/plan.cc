@@ -56,6 +56,7 @@ class Planner {
     const bool has_value = now != nullptr && now->value() == step.kv.value();
     if (has_value && now->lease() == step.kv.lease()) return Status::Ok();
     step.action = now == nullptr ? Action::kPutBack : Action::kChangeBack;
+    step.frees_room = now != nullptr && step.kv.value().size() < now->value().size();
     step.kv.set_mod_revision(now == nullptr ? 0 : GuardOf(*now));
     if (step.kv.lease() == 0) return Add(step);
     RAFTKV_ASSIGN_OR_RETURN(const bool exists, LeaseExists(step.kv.lease()));

@@ -12,7 +12,8 @@ struct StepHeader {
   uint32_t bytes = 0;
   Action action = Action::kPutBack;
   bool loses_lease = false;
-  uint16_t padding = 0;
+  bool frees_room = false;
+  uint8_t padding = 0;
 };
 
 }  // namespace
@@ -43,7 +44,8 @@ Status StepFile::Check(const std::string& verb) const {
 
 Status StepFile::Append(const Step& step) {
   const std::string bytes = step.kv.SerializeAsString();
-  const StepHeader header{static_cast<uint32_t>(bytes.size()), step.action, step.loses_lease};
+  const StepHeader header{static_cast<uint32_t>(bytes.size()), step.action, step.loses_lease,
+                          step.frees_room || step.action == Action::kDelete};
   file_.write(reinterpret_cast<const char*>(&header), sizeof header);
   file_.write(bytes.data(), header.bytes);
   ++written_;
@@ -67,7 +69,7 @@ StatusOr<std::optional<Step>> StepFile::Next() {
   std::string bytes(header.bytes, '\0');
   file_.read(bytes.data(), header.bytes);
   RAFTKV_RETURN_IF_ERROR(Check("read"));
-  std::optional<Step> step = Step{header.action, header.loses_lease, {}};
+  std::optional<Step> step = Step{header.action, header.loses_lease, {}, header.frees_room};
   if (!step->kv.ParseFromString(bytes)) {
     return Status(Code::kCorruption, "a temporary file in " + directory_ + " is damaged");
   }

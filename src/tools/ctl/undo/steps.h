@@ -28,6 +28,7 @@ struct Step {
   bool loses_lease = false;  // its lease has ended, and it is written without one
   // What to write. Its mod_revision is the one that the key must still have; 0: it must be absent.
   mvccpb::KeyValue kv;
+  bool frees_room = false;  // it deletes the key, or gives it a shorter value
 
   bool writes() const { return action != Action::kKeep && action != Action::kLeaveOut; }
 };
