@@ -117,7 +117,7 @@ bench-page: ## Measure beside etcd for half an hour, and write docs/reference/be
 	@bench/page
 
 ##@ Long tests, which CI leaves out
-.PHONY: release-check test-fast test-mutations sim fuzz soak test-power test-upgrades asan tsan
+.PHONY: release-check test-fast test-mutations sim compare fuzz soak test-power test-upgrades asan tsan
 
 release-check: ## Run what CI leaves out, or resume it (hours): make release-check [STEPS='perf fast'] [AGAIN=1] [STATUS=1]
 	@exec scripts/release-check $(if $(filter-out 0,$(AGAIN)),--again) $(if $(filter-out 0,$(STATUS)),--status) $(STEPS)
@@ -144,6 +144,12 @@ sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	  run 1/8 --bad-days; run 1/8 --bad-days --sites; run 1/8 --old-copies; run 2/8 --shrink; \
 	  run 1/8 --sick-members; run 1/8 --filling-disks; \
 	  exit $$status
+
+compare: ## Send random calls to many set-ups and to etcd, until answers differ: make compare [SEED=n] [CALLS=1000000] [ETCD=program]
+	@scripts/install-deps --e2e
+	@scripts/build release raftkvd
+	@cd tests/e2e && exec /usr/bin/python3 -B -m compare $(if $(SEED),--seed '$(SEED)') $(if $(CALLS),--calls '$(CALLS)') \
+	  $(if $(STEPS),--steps '$(STEPS)') $(if $(ETCD),--etcd '$(if $(findstring /,$(ETCD)),$(abspath $(ETCD)),$(ETCD))')
 
 fuzz: ## Install clang, and fuzz every decoder for a minute: make fuzz [SECONDS=60] [TARGET=name]
 	@scripts/install-deps --fuzz

@@ -2,11 +2,11 @@
 # this folder is found without being listed. Its tests are in the tier e2e, unless a marker says otherwise (pytest.ini).
 set(quick auth_clients clients gateway history ports replay)  # also in `make check`
 # These keep a processor busy. The others mostly wait, so more of them can run at once.
-set(busy bench browser crash damaged_tables disk_doctor disk_space dump dump_listing large_values limits
-    changed_limit costly_requests large_responses large_writes largest_requests lasting_memory long_wal
+set(busy bench browser compare crash damaged_tables disk_doctor disk_space dump dump_listing large_values limits
+    changed_limit costly_requests large_responses large_writes largest_requests lasting_memory long_wal memory_mix
     python_etcd3 rest_watch salvage salvage_etcd salvage_sweep snapshot torture torture_etcd watch_cluster web_page)
 # These start first, so that no run ends with one of them alone.
-set(long auth_secrets bench crash crash_testing_page damaged_tables disk_doctor disk_space etcd_takeover histories lifecycle limits membership migrate
+set(long auth_secrets bench compare crash crash_testing_page damaged_tables disk_doctor disk_space etcd_takeover histories lifecycle limits membership migrate
     patroni python_etcd3 raft releases salvage_sweep sites sites_page snapshot torture torture_etcd torture_program upgrade watch_cluster way_back web_page)
 
 # Adds the ctest test `test`, which runs those tests of a file whose markers match `selection`.
