@@ -2,11 +2,13 @@
 // proves nothing (docs/internals/testing.md).
 //
 // In every normal build Mutated() is false at compile time, and the program contains none of this.
-// Only a build with RAFTKV_MUTATIONS can switch a bug on, by raftkv-sim's --mutation.
+// Only a build with RAFTKV_MUTATIONS can switch a bug on, by raftkv-sim's --mutation or RAFTKV_MUTATION.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
+#include <cstdlib>
 #include <optional>
 #include <string_view>
 
@@ -77,6 +79,9 @@ enum class Mutation : uint8_t {
   kHalfBackupIgnored,     // a series without marks counts as no backup
   kSupersededServes,      // a directory is not compared with the histories that descend from it
   kRollbackUnnoticed,     // a directory is not compared with the backup of its own history
+  kInnerCallLosesKeys,    // a service that calls another gets no keys that were encoded apart
+  kLeaseEndsInPart,       // the end of a lease deletes only as many keys as one slice holds
+  kDelayReorders,         // a write overtakes an earlier one of its connection that is delayed
   kCount,
 };
 
@@ -144,10 +149,17 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Mutation::kCou
     "clone-owns-series",
     "half-backup-ignored",
     "superseded-serves",
-    "rollback-unnoticed"};
+    "rollback-unnoticed",
+    "inner-call-loses-keys",
+    "lease-ends-in-part",
+    "delay-reorders"};
 
 #ifdef RAFTKV_MUTATIONS
-inline Mutation active_mutation = Mutation::kNone;
+inline Mutation active_mutation = [] {
+  const char* const name = std::getenv("RAFTKV_MUTATION");
+  const auto* const found = std::ranges::find(kMutationNames, name != nullptr ? name : "none");
+  return static_cast<Mutation>(found - kMutationNames.begin());
+}();
 inline bool Mutated(Mutation mutation) { return active_mutation == mutation; }
 #else
 constexpr bool Mutated(Mutation) { return false; }

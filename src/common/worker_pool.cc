@@ -54,6 +54,8 @@ void WorkerPool::Stop() {
   if (last.joinable()) last.join();
 }
 
+void WorkerPool::BetweenSteps() {}
+
 size_t WorkerPool::queue_depth() const {
   std::lock_guard lock(mutex_);
   return queue_.size();

@@ -30,6 +30,10 @@ class WorkerPool {
   // Finishes what was posted, then ends the threads. Idempotent.
   void Stop();
 
+  // Marks a place in long work at which it holds no mutex. Only the simulator's pool does something
+  // here: it lets other threads run.
+  static void BetweenSteps();
+
   size_t queue_depth() const;
   size_t threads() const;
 

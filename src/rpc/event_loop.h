@@ -22,6 +22,8 @@
 #include <utility>
 #include <vector>
 
+#include "common/machine/task_loop.h"
+
 namespace raftkv::rpc {
 
 // Converts poll's events, as a ByteStream names them, to epoll's.
@@ -29,12 +31,8 @@ inline uint32_t ToEpoll(int events) {
   return ((events & POLLIN) != 0 ? EPOLLIN : 0U) | ((events & POLLOUT) != 0 ? EPOLLOUT : 0U);
 }
 
-class EventLoop {
+class EventLoop final : public TaskLoop {
  public:
-  using Clock = std::chrono::steady_clock;
-  using Task = std::function<void()>;
-  // Names a task that SetTimer was given.
-  using Timer = std::pair<Clock::time_point, uint64_t>;
   // Runs once a round, on the loop's thread. Returns the time by which it must run again.
   using Turn = std::function<Clock::time_point()>;
 
@@ -55,7 +53,7 @@ class EventLoop {
   };
 
   EventLoop();
-  ~EventLoop();  // Calls Stop.
+  ~EventLoop() override;  // Calls Stop.
   EventLoop(const EventLoop&) = delete;
   EventLoop& operator=(const EventLoop&) = delete;
 
@@ -88,13 +86,10 @@ class EventLoop {
     to_flush_.push_back(socket);
   }
 
-  // Runs `task` on the loop's thread, after those posted before. Thread-safe.
-  void Post(Task task);
-  // Runs `task` at `when`, unless it is cancelled before. Call it on the loop's thread.
-  Timer SetTimer(Clock::time_point when, Task task);
-  // Cancels a timer. Does nothing if the timer was never set or has run. Call it on the loop's
-  // thread.
-  void CancelTimer(const Timer& timer) { timers_.erase(timer); }
+  Clock::time_point Now() const override { return Clock::now(); }
+  void Post(Task task) override;
+  Timer SetTimer(Clock::time_point when, Task task) override;
+  void CancelTimer(const Timer& timer) override { timers_.erase(timer); }
 
   // Sets the function to run in each round, and runs it soon. Null removes it, after a running call
   // has returned. Thread-safe.
@@ -108,7 +103,9 @@ class EventLoop {
   // Returns whether the caller may do a few microseconds of non-blocking work right here instead of
   // waking another thread. Returns true only on the loop's thread, and only until that thread has
   // spent kAtOnceMax on the current events or turn, because Raft must run in time.
-  bool HasTime() const { return IsThisThread() && Clock::now() - busy_since_ < kAtOnceMax; }
+  bool HasTime() const override {
+    return IsThisThread() && Clock::now() - busy_since_ < kAtOnceMax;
+  }
 
  private:
   static constexpr auto kAtOnceMax = std::chrono::milliseconds(5);

@@ -59,6 +59,7 @@ class Server::Client final : public EventLoop::Socket {
 
   bool Watch() { return server_->loop_->Watch(socket_, events_, this); }
   size_t buffered_bytes() const { return buffered_bytes_; }
+  Holder holder() const { return caller_ != nullptr ? caller_->holder : Holder(); }
   std::string address() const { return AddressOf(socket_); }
   void RefuseCalls() { connection_.RefuseCalls(); }
   bool has_calls() const { return connection_.streams() > 0; }
@@ -104,13 +105,13 @@ class Server::Client final : public EventLoop::Socket {
 
   bool HasRoomFor(size_t bytes) {
     MemoryBudget& memory = *server_->group_->memory;
-    if (caller_ != nullptr) buffers_.SetHolder(caller_->holder);
+    buffers_.SetHolder(holder());
     CountBuffered();
     // Half, because a message is copied when it is decoded, and its buffer grows ahead of it.
     const uint64_t wanted = memory.used(MemoryBudget::kConnections) + bytes;
     const bool fits = wanted <= memory.RoomFor(MemoryBudget::kConnections) / 2 ||
                       wanted <= memory.SpareBytes() || buffers_.GrowFromReserve(bytes);
-    if (!fits) memory.CountRefusal(MemoryBudget::kConnections);
+    if (!fits) memory.CountRefusal(MemoryBudget::kConnections, holder());
     return fits;
   }
 
@@ -229,7 +230,7 @@ void Server::RemoveLargestIfFull() {
       "closed the connection of {}: unfinished requests and unread answers take too much memory, "
       "and it had the most ({} bytes)",
       largest->address(), largest->buffered_bytes());
-  group_->memory->CountRefusal(MemoryBudget::kConnections);
+  group_->memory->refusals().Note(Limit::kBufferMemory, largest->holder().client);
   Remove(largest);
 }
 

@@ -21,7 +21,7 @@ raftkv_library(raftkv_server_decoders
 raftkv_library(raftkv_replica
   SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc
           replica/replica_members.cc replica/replica_reads.cc replica/round_pacer.cc replica/send_pacer.cc
-          replica/replica_forwards.cc replica/succession.cc replica/backlog.cc replica/request_shares.cc replica/write_window.cc replica/quiet_writers.cc lease/lease_backlog.cc
+          replica/replica_forwards.cc replica/succession.cc replica/backlog.cc lease/lease_backlog.cc
           watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc watch/large_revision.cc
           watch/watch_hub.cc watch/watch_hub_catch_up.cc watch/watch_hub_events.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
@@ -29,6 +29,7 @@ raftkv_library(raftkv_replica
           scan/scan_scheduler.cc
           health/health.cc health/health_judge.cc health/work_trend.cc replica/replica_health.cc replica/replica_holds.cc
           health/leader_preference.cc replica/replica_sites.cc replica/site_rules.cc
+          replica/forwards.cc replica/pending_reads.cc replica/proposals.cc
   DEPENDS raftkv_datadir)
 
 # The work that a member does by itself, which the simulator also runs.
@@ -52,15 +53,17 @@ raftkv_library(raftkv_server
     auth/audit_log.cc auth/hmac.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/alarms.cc api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
-    api/field_checks.cc api/ranges/range_stream.cc api/read_lanes.cc
+    api/ranges/range_stream.cc api/read_lanes.cc
     api/kv_api.cc api/lease_api.cc api/local_stream.cc api/locks/lock_api.cc
-    api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/renewal_stream.cc api/request_context.cc
+    api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/calls/call_table.cc api/client_services.cc api/response.cc api/renewal_stream.cc api/request_context.cc
     api/request_path.cc api/request_rules.cc api/revision_api.cc api/locks/waiting_call.cc api/watch_api.cc
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
     grpc/stall_timer.cc net/connection_room.cc node/memory_keeper.cc
-    api/admission/call_memory.cc api/admission/parse_request.cc api/admission/txn_excerpt.cc api/admission/wire_fields.cc
-    api/admission/lease_room.cc
-    loop/lease_loop.cc loop/raft_loop.cc loop/watch_loop.cc
+    admission/admission.cc admission/call_memory.cc admission/call_pacer.cc admission/client_rates.cc
+    admission/field_checks.cc admission/lease_room.cc admission/pace.cc admission/parse_request.cc
+    admission/quiet_writers.cc admission/quota_ledger.cc admission/quota_state.cc admission/request_shares.cc
+    admission/txn_excerpt.cc admission/wire_fields.cc admission/write_order.cc admission/write_window.cc
+    loop/lease_loop.cc loop/raft_access.cc loop/raft_loop.cc loop/watch_loop.cc
     metrics/call_metrics.cc metrics/etcd_names.cc metrics/metrics.cc metrics/part_metrics.cc
     metrics/peer_metrics.cc
     net/connection_acceptor.cc net/descriptors.cc net/dialer.cc net/grpc_loop.cc net/header_guard.cc net/member_client.cc
@@ -80,16 +83,16 @@ raftkv_library(raftkv_server
     activity/activity_recorder.cc activity/call_trace.cc activity/client_table.cc activity/event_journal.cc
     activity/key_space.cc activity/lock_list.cc activity/slow_log.cc activity/traffic.cc
     grpc/deferred_sender.cc http/gateway/long_json.cc http/long_text.cc
-    activity/client_rates.cc activity/rate_limiter.cc api/monitor/client_control.cc net/connection_shares.cc
+    activity/refusal_log.cc api/monitor/client_control.cc net/connection_shares.cc
     api/methods.cc api/monitor/activity_api.cc api/monitor/member_survey.cc
-    api/quotas/held_writes.cc api/quotas/quota_guard.cc api/quotas/quota_ledger.cc api/quotas/quota_metrics.cc
-    api/quotas/quota_state.cc api/quotas/rules_api.cc
+    api/quotas/held_writes.cc api/quotas/quota_guard.cc api/quotas/quota_metrics.cc
+    api/quotas/rules_api.cc
     # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
     peer/srv_discovery.cc
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
     http/json_gateway.cc http/json_request.cc http/range_answer.cc http/range_pages.cc http/rest_list.cc http/web_page.cc
     http/rest_decode.cc
-    activity/journal_file.cc activity/trend_history.cc activity/write_order.cc
+    activity/journal_file.cc activity/trend_history.cc
   DEPENDS
     raftkv_jobs raftkv_server_decoders raftkv_wal raftkv_store raftkv_peer_grpc raftkv_rpc raftkv_web
     raftkv_decode raftkv_start raftkv_etcd raftkv_backup raftkv_places ${HTTPLIB} prometheus-cpp::core CLI11::CLI11

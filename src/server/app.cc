@@ -129,7 +129,7 @@ void App::Assemble(wal::CommitNote commit_note) {
   };
   api_ = std::make_unique<NodeApi>(options_, identity(), parts, MakeMaintenanceWork(),
                                    member_->recovered().log.membership);
-  AddMetrics(&metrics_, [this] { return api_->watch().stats(); });
+  AddMetrics(&metrics_, [this] { return api_->watch().loop().stats(); });
   AddMetrics(&metrics_, &memory_);
   metrics_.Add(&api_->calls());
   api_->cluster().SetForeignNodes(

@@ -8,10 +8,11 @@ raftkv_library(raftkv_sim
           host/host_calls.cc host/host_views.cc host/host_volume.cc host/threads.cc judges/backup_judge.cc
           judges/bad_table.cc judges/checker.cc judges/checker_branches.cc judges/fork_judge.cc judges/history_judge.cc
           judges/key_history.cc judges/rights_model.cc judges/watcher.cc machine/coroutine.cc machine/disk.cc
-          machine/env.cc machine/file_system.cc node/lease_service.cc node/node.cc node/node_services.cc
-          node/scan_service.cc node/watch_service.cc recovery/memory_place.cc sickness/availability_judge.cc
+          machine/env.cc machine/file_system.cc machine/workers.cc node/front_end.cc node/node.cc
+          node/node_calls.cc node/services.cc clients/limited_client.cc
+          recovery/memory_place.cc sickness/availability_judge.cc
           sickness/illness.cc sickness/sickness.cc timed/processor.cc timed/scenario.cc timed/timed_run.cc
-  DEPENDS raftkv_jobs raftkv_start nlohmann_json::nlohmann_json)
+  DEPENDS raftkv_server nlohmann_json::nlohmann_json)
 if(RAFTKV_FAST)
   # RocksDB is an archive there. The linker takes the first definition, which is that of machine/seams.cc.
   target_link_options(raftkv_sim INTERFACE LINKER:--allow-multiple-definition)

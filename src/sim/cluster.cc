@@ -26,12 +26,14 @@ Cluster::Cluster(World* world, int home, const Membership& first)
       watches(world, hosts, &checker.history()),
       leases(world, hosts, &requests),
       lists(world, hosts, &requests, &checker.history()),
+      limited(world, hosts, &requests),
       world_(world) {
   if (site != 0) return;  // A twin gets only the writes of its Site.
   keys.Start();
   watches.Start();
   leases.Start();
   lists.Start();
+  limited.Start();
 }
 
 void Cluster::TakeOutput(Host* host) {
@@ -39,7 +41,7 @@ void Cluster::TakeOutput(Host* host) {
     if (answer.status.ok()) world_->histories->OnAcknowledged(answer.request);
     requests.GiveAnswer(std::move(answer));
   }
-  for (WatchOutput& output : host->node.watches().TakeOutput())
+  for (WatchOutput& output : host->node.services().front().TakeWatchOutput())
     watches.TakeOutput(host, std::move(output));
 }
 
@@ -56,6 +58,7 @@ void Cluster::StopClients() {
   watches.Stop();
   leases.Stop();
   lists.Stop();
+  limited.Stop();
 }
 
 std::string Cluster::Unfinished() const {

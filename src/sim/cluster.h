@@ -4,6 +4,7 @@
 
 #include "sim/clients/kv_clients.h"
 #include "sim/clients/lease_clients.h"
+#include "sim/clients/limited_client.h"
 #include "sim/clients/list_clients.h"
 #include "sim/clients/requests.h"
 #include "sim/clients/watch_clients.h"
@@ -35,6 +36,7 @@ class Cluster {
   WatchClients watches;
   LeaseClients leases;
   ListClients lists;
+  LimitedClient limited;
 
  private:
   World* const world_;

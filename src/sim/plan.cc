@@ -40,6 +40,7 @@ server::WatchHubOptions ChooseWatchOptions(Rng* rng) {
 server::ScanLimits ChooseScanLimits(Rng* rng, uint64_t value_bytes) {
   server::ScanLimits limits;
   limits.reserve_places = limits.reserve_bytes = 0;
+  limits.try_keys = rng->Below(3);
   limits.turns = rng->Between(1, 2);
   limits.slice_keys = rng->Between(1, 5);
   limits.slice_bytes = rng->Between(200, 600);
@@ -274,6 +275,10 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
 
   // These come last, so that the rest of the plan stays as it is.
   if (!plan.is_preset && rng.Percent(20)) ChooseShares(&rng, &node);
+  plan.has_limits = !plan.is_preset && rng.Percent(40);
+  if (plan.has_limits) node.memory_bytes = 128 << 20;
+  if (rng.Percent(50)) node.watch.step_changes_max = rng.Between(1, 50);
+  if (rng.Percent(20)) node.watch.waiting_bytes_max = rng.Below(2000);
   for (const Fault fault : limits.without) plan.faults[static_cast<size_t>(fault)] = 0;
   plan.start.heals = plan.of(Fault::kHeal) > 0;
   plan.has_backup = plan.of(Fault::kBackup) + plan.of(Fault::kMishap) > 0;
@@ -286,11 +291,12 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
 
 std::string ToString(const Plan& plan) {
   std::string text = fmt::format(
-      "nodes={} clients={} readers={} watchers={} leases={} lists={} keys={} value={} page={} "
+      "nodes={} clients={} readers={} watchers={} leases={} lists={} limits={} keys={} value={} "
+      "page={} "
       "fill={} "
       "tail={} steps={} faults:",
       plan.nodes, plan.clients, plan.readers, plan.watchers, plan.lease_holders, plan.has_lists,
-      plan.keys, plan.value_bytes, plan.node.page_bytes, plan.node.wal_fill_bytes,
+      plan.has_limits, plan.keys, plan.value_bytes, plan.node.page_bytes, plan.node.wal_fill_bytes,
       plan.flags.snapshot_catchup_entries, plan.steps);
   for (size_t i = 0; i < kFaultKinds; ++i) {
     if (plan.faults[i] > 0) text += " " + std::string(kNames[i]);

@@ -64,9 +64,10 @@ struct Plan {
   size_t nodes = 3;
   size_t clients = 3;
   size_t lease_holders = 0;
-  size_t watchers = 0;     // clients that watch keys, each over one stream
-  size_t readers = 0;      // clients that only read, each from one node while that answers
-  bool has_lists = false;  // whether clients read ranges, as scans in slices
+  size_t watchers = 0;      // clients that watch keys, each over one stream
+  size_t readers = 0;       // clients that only read, each from one node while that answers
+  bool has_lists = false;   // whether clients read ranges, as scans in slices
+  bool has_limits = false;  // whether a client meets quotas, rates and a full memory
   size_t keys = 3;
   uint64_t value_bytes = 20;
   NodeOptions node;

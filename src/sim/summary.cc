@@ -9,8 +9,6 @@ namespace raftkv::sim {
 void ListCounts::Add(const ListCounts& other) {
   checked += other.checked;
   overtaken += other.overtaken;
-  begun_again += other.begun_again;
-  refused += other.refused;
   cancelled += other.cancelled;
 }
 
@@ -30,8 +28,8 @@ void RunSummary::Add(const RunSummary& other) {
   configs += other.configs;
   hashes_compared += other.hashes_compared;
   watches.Add(other.watches);
-  writes_delayed += other.writes_delayed;
-  requests_refused += other.requests_refused;
+  admission.Add(other.admission);
+  leaders_named += other.leaders_named;
   leases_ended += other.leases_ended;
   lists.Add(other.lists);
   for (size_t i = 0; i < kFaultKinds; ++i) faults[i] += other.faults[i];
@@ -47,15 +45,21 @@ std::string ToString(const RunSummary& summary) {
       "configurations {}\n"
       "watches: events checked {}, resumed {}, compacted {}, reports of progress {}; "
       "leases ended {}\n"
-      "lists: checked {}, overtaken by writes {}, begun again {}, refused {}, cancelled "
-      "{}\nshares: writes delayed {}, requests refused {}\nfaults:",
+      "lists: checked {}, overtaken by writes {}, begun again {}, cancelled {}; "
+      "leaders of elections checked {}\n"
+      "delayed: for their share {}, for their rate {}\nrefused:",
       static_cast<double>(summary.micros) / 3.6e9, summary.steps, summary.disk_operations,
       summary.messages, summary.committed, summary.acknowledged, summary.leaders,
       summary.hashes_compared, summary.restarts, summary.refused, summary.healed, summary.snapshots,
       summary.configs, summary.watches.events, summary.watches.resumed, summary.watches.compacted,
       summary.watches.progress, summary.leases_ended, summary.lists.checked,
-      summary.lists.overtaken, summary.lists.begun_again, summary.lists.refused,
-      summary.lists.cancelled, summary.writes_delayed, summary.requests_refused);
+      summary.lists.overtaken, summary.admission.scans_begun_again, summary.lists.cancelled,
+      summary.leaders_named, summary.admission.writes_delayed, summary.admission.calls_delayed);
+  for (size_t i = 0; i < kLimits; ++i) {
+    if (const uint64_t count = summary.admission.refused[i]; count > 0)
+      all += fmt::format(" {} {}", TextOf(static_cast<Limit>(i)).name, count);
+  }
+  all += "\nfaults:";
   for (size_t i = 0; i < kFaultKinds; ++i) {
     all += fmt::format(" {} {}", FaultName(static_cast<Fault>(i)), summary.faults[i]);
   }

@@ -51,9 +51,7 @@ inline constexpr std::array kJobNames{"log-cut",    "full-backup", "backup-delet
 
 struct ListCounts {
   uint64_t checked = 0;
-  uint64_t overtaken = 0;    // of those checked: writes were applied between their slices
-  uint64_t begun_again = 0;  // of those checked: they had to give up their place
-  uint64_t refused = 0;
+  uint64_t overtaken = 0;  // of those checked: writes were applied between their slices
   uint64_t cancelled = 0;
 
   void Add(const ListCounts& other);
@@ -75,8 +73,8 @@ struct RunSummary {
   uint64_t configs = 0;
   uint64_t hashes_compared = 0;
   WatchCounts watches;
-  uint64_t writes_delayed = 0;  // for their fair share
-  uint64_t requests_refused = 0;
+  AdmissionCounts admission;
+  uint64_t leaders_named = 0;  // by Election.Leader, and checked
   uint64_t leases_ended = 0;
   ListCounts lists;
   std::array<uint64_t, kFaultKinds> faults{};  // how often each kind happened

@@ -58,10 +58,7 @@ bool World::Strikes(Fault fault, uint64_t percent) {
 
 RunSummary World::Summarize() const {
   RunSummary all = summary;
-  for (const auto& host : hosts) {
-    all.writes_delayed += host->node.writes_delayed();
-    all.requests_refused += host->node.requests_refused();
-  }
+  for (const auto& host : hosts) all.admission.Add(host->node.admission_counts());
   for (const auto& [id, cluster] : histories->clusters()) {
     all.committed += cluster->checker.committed().value();
     all.acknowledged += cluster->checker.acknowledged();

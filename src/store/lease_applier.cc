@@ -106,6 +106,7 @@ void LeaseApplier::End(Lease lease, LeaseEndRoom* room) {
       all = room->keys_max > 0 && room->key_bytes_max >= key.size();
       if (!all) return false;
       if (free_bytes == 0) {
+        if (Mutated(Mutation::kLeaseEndsInPart)) return all = false;
         next_key = key;
         return false;
       }

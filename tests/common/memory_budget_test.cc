@@ -66,7 +66,7 @@ TEST(MemoryBudget, RefusesConnectionsFirstAndProbesLastEvenIfLeasesHaveTakenThei
     EXPECT_GT(taken, 0) << int{rank};
   }
   EXPECT_LT(budget.lasting_bytes(), 140u << 20);
-  EXPECT_EQ(budget.refusals(MemoryBudget::kClients), 5u);
+  EXPECT_EQ(budget.refusals().count(Limit::kClientMemory), 5u);
 }
 
 TEST(MemoryBudget, LendsFreeMemoryToConnectionsAndKeepsRoomForCalls) {

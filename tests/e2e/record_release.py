@@ -36,8 +36,8 @@ def methods_of(commit):
 
 def gateway_paths_of(commit: str) -> list[str]:
     """Returns the strings that look like a path of the JSON gateway. Only those that a member serves get recorded."""
-    # Releases up to 0.4.0 list the paths in json_gateway.cc.
-    texts = sources(commit, r"src/server/(api/node_api|http/json_gateway)\.cc")
+    # Releases up to 0.4.0 list the paths in json_gateway.cc, and 0.5.0 in node_api.cc.
+    texts = sources(commit, r"src/server/(api/calls/call_table|api/node_api|http/json_gateway)\.cc")
     return [path for text in texts for row in re.findall(r'\{("[^{}]*")\}', text)
             for path in re.findall(r'"(\w[\w/-]*)"', row)]
 

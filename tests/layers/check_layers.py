@@ -74,9 +74,9 @@ STORE = [*ENGINE, "store/merges", "store/records", "store/rights", "store/live",
 MEMBER = [*STORE, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/health",
           "server/replica", "server/watch", "server/lease", "server/scan"]
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/view", "server/space",
-          "server/snapshot", "server/peer", "server/loop", "server/upkeep", "server/backup", "server/jobs",
+          "server/snapshot", "server/peer", "server/admission", "server/loop", "server/upkeep", "server/backup", "server/jobs",
           "server/metrics", "server/activity", "server/api",
-          "server/api/admission", "server/api/quotas", "server/grpc", "server/http", "server/node", "server"]
+          "server/api/calls", "server/api/quotas", "server/grpc", "server/http", "server/node", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *HASHES])) + (
     r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|regex\.h|sys/syscall\.h|unistd\.h"
     r"|google/protobuf/text_format\.h)")
@@ -117,15 +117,19 @@ LAYERS = {
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index(folder) + 1]], ANYTHING, ANYTHING)
        for folder in SERVER[3:]},
     "server/activity": Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "decode"], ANYTHING, ANYTHING),
-    # Serves every protocol alike, so it knows none.
+    # These serve every protocol alike, so they know none.
+    "server/admission": Layer([*MEMBER, "rpc", "server/auth", "server/snapshot", "server/admission"],
+                              r"(?!grpc|httplib|nghttp2).*",
+                              r"\w+\.pb\.h"),
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "server/api/*"],
                      r"(?!grpc|httplib|nghttp2).*", r"\w+\.pb\.h")
-       for folder in ("server/api", "server/api/admission", "server/api/locks", "server/api/monitor", "server/api/ranges",
+       for folder in ("server/api", "server/api/calls", "server/api/locks", "server/api/monitor", "server/api/ranges",
                       "server/api/quotas")},
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index("server/http")], "server/api/ranges", "server/http/*", "decode"],
                      ANYTHING, ANYTHING)
        for folder in ("server/http", "server/http/gateway", "server/http/wire")},
-    "sim": Layer(["sim/*", "backup/*", *MEMBER, "server/config", "server/view", "server/snapshot", "server/jobs"],
+    "sim": Layer(["sim/*", "backup/*", *MEMBER, "server/config", "server/view", "server/snapshot", "server/jobs",
+                  "server/admission", "server/auth", "server/loop", "server/api/*"],
                  ANYTHING, ANYTHING),
     # Knows a node only from outside: by its client API, its process and its files.
     "torture": Layer(["torture/*", "tools/client", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,

@@ -82,9 +82,12 @@ class LoopNode {
     LeaseLoopHooks lease_hooks;
     lease_hooks.read_only = [] { return false; };
     lease_hooks.look_for_leader = [] {};
-    lease_loop_ =
-        std::make_unique<LeaseLoop>(LeaseMemberOptions{}, kv_store_.get(), apply_loop_.get(),
-                                    loop_.get(), transport_.get(), std::move(lease_hooks));
+    lease_hooks.send = [this](NodeId to, const peer::v1::Frame& frame) {
+      transport_->SendFrame(to, frame);
+    };
+    lease_hooks.last_expiry_cost = [] { return std::chrono::microseconds(0); };
+    lease_loop_ = std::make_unique<LeaseLoop>(LeaseMemberOptions{}, kv_store_.get(), loop_.get(),
+                                              std::move(lease_hooks));
     lease_loop_->Start();
     log_writer_ = std::make_unique<wal::LogWriter>(
         engine_.get(), log_store_.get(), /*fence=*/nullptr,

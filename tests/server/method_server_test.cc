@@ -80,15 +80,15 @@ class StalledClientTest : public testing::Test {
       void Release(size_t bytes) override { test->released_ += bytes; }
       StalledClientTest* const test;
     };
-    *call->context.unsent_answer = std::make_shared<Counted>(this);
+    Large<etcdserverpb::RangeResponse> answer{
+        .bulk = {std::make_shared<store::EncodedKeys>(), std::make_shared<Counted>(this)}};
     const std::string value(1 << 20, 'x');
     for (int i = 0; i < 8; ++i) {
       store::KeyVersion version;
       version.value = value;
-      call->context.encoded_keys->Add(version);
+      answer.bulk.keys->Add(version);
     }
-    call->context.encoded_keys->EndList();
-    etcdserverpb::RangeResponse answer;
+    answer.bulk.keys->EndList();
     call->Finish(Status::Ok(), &answer);
   }
 
@@ -96,8 +96,10 @@ class StalledClientTest : public testing::Test {
   std::atomic<int> pieces_{0};
   std::atomic<size_t> released_{0};
   const Methods methods_{
-      {.path = "/a.B/Backup", .streams = true, .serve = [this](auto* call) { ServeBackup(call); }},
-      {.path = "/etcdserverpb.KV/Range", .serve = [this](auto* call) { ServeScan(call); }}};
+      {{"/a.B/Backup"}, /*streams=*/true, [this](auto* call) { ServeBackup(call); }},
+      {{"/etcdserverpb.KV/Range", CallClass::kRead}, /*streams=*/false, [this](auto* call) {
+         ServeScan(call);
+       }}};
   WorkerPool backups_{1, "backup"};
   rpc::EventLoop loop_;
   MethodServer server_{methods_, &loop_, /*message_bytes_max=*/1000, /*take_plain=*/nullptr,

@@ -69,13 +69,13 @@ class NodeApiTest : public RaftLoopTest {
   std::string Put() {
     etcdserverpb::PutRequest request;
     request.set_key("k");
-    return Call<etcdserverpb::PutResponse>(
+    return Call<Large<etcdserverpb::PutResponse>>(
         [&](auto done) { api_.kv().Put(request, {}, std::move(done)); });
   }
   std::string Delete() {
     etcdserverpb::DeleteRangeRequest request;
     request.set_key("k");
-    return Call<etcdserverpb::DeleteRangeResponse>(
+    return Call<Large<etcdserverpb::DeleteRangeResponse>>(
         [&](auto done) { api_.kv().DeleteRange(request, {}, std::move(done)); });
   }
   std::string Txn(bool puts, bool nested = false) {
@@ -87,13 +87,13 @@ class NodeApiTest : public RaftLoopTest {
     } else {
       branch->add_success()->mutable_request_delete_range()->set_key("k");
     }
-    return Call<etcdserverpb::TxnResponse>(
+    return Call<Large<etcdserverpb::TxnResponse>>(
         [&](auto done) { api_.kv().Txn(request, {}, std::move(done)); });
   }
   std::string ReadOnlyTxn() {
     etcdserverpb::TxnRequest request;
     request.add_success()->mutable_request_range()->set_key("k");
-    return Call<etcdserverpb::TxnResponse>(
+    return Call<Large<etcdserverpb::TxnResponse>>(
         [&](auto done) { api_.kv().Txn(request, {}, std::move(done)); });
   }
   std::string Compact() {
@@ -106,7 +106,7 @@ class NodeApiTest : public RaftLoopTest {
     etcdserverpb::RangeRequest request;
     request.set_key("k");
     request.set_serializable(serializable);
-    return Call<etcdserverpb::RangeResponse>(
+    return Call<Large<etcdserverpb::RangeResponse>>(
         [&](auto done) { api_.kv().Range(request, {}, std::move(done)); });
   }
   std::string Alarm(AlarmRequest::AlarmAction action, uint64_t member,
@@ -204,12 +204,12 @@ class LargeWriteTest : public NodeApiTest {
     request.set_key(key);
     request.set_range_end(end);
     if (!in_txn) {
-      return Call<etcdserverpb::DeleteRangeResponse>(
+      return Call<Large<etcdserverpb::DeleteRangeResponse>>(
           [&](auto done) { api_.kv().DeleteRange(request, {}, std::move(done)); });
     }
     etcdserverpb::TxnRequest txn;
     *txn.add_success()->mutable_request_delete_range() = request;
-    return Call<etcdserverpb::TxnResponse>(
+    return Call<Large<etcdserverpb::TxnResponse>>(
         [&](auto done) { api_.kv().Txn(txn, {}, std::move(done)); });
   }
 };
@@ -222,8 +222,8 @@ TEST_F(LargeWriteTest, AnAnswerThatIsTooLargeIsAnErrorThatSaysThatTheWriteWasApp
   range->set_key("a");
   range->set_range_end("b");
   txn.add_success()->mutable_request_put()->set_key("b");
-  const std::string text =
-      Call<etcdserverpb::TxnResponse>([&](auto done) { api_.kv().Txn(txn, {}, std::move(done)); });
+  const std::string text = Call<Large<etcdserverpb::TxnResponse>>(
+      [&](auto done) { api_.kv().Txn(txn, {}, std::move(done)); });
   EXPECT_EQ(text,
             "raftkv: the write was applied once, at revision 6; its answer was too large to be "
             "given: read in parts, with a limit, at that revision or the one before it");

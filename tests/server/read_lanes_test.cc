@@ -17,8 +17,8 @@ namespace {
 
 class ReadLanesTest : public testing::Test {
  protected:
-  static constexpr size_t kTryKeys = ReadLanes::kSmallKeysMax + 1;
-  static constexpr size_t kSliceKeys = ScanLimits().slice_keys;
+  static inline const size_t kTryKeys = ScanLimits().try_keys + 1;
+  static inline const size_t kSliceKeys = ScanLimits().slice_keys;
   static constexpr size_t kEndless = SIZE_MAX;
 
   struct Outcome {
@@ -32,7 +32,8 @@ class ReadLanesTest : public testing::Test {
   }
 
   // Starts a read of `keys` keys of `bytes` each.
-  std::future<Outcome> Start(const ReadOrigin& origin, size_t keys, size_t bytes = 0) {
+  std::future<Outcome> Start(const ReadOrigin& origin, size_t keys, size_t bytes = 0,
+                             std::shared_ptr<UnsentAnswer>* unsent = nullptr) {
     const auto scanned = std::make_shared<size_t>(0);
     const auto outcome = std::make_shared<std::promise<Outcome>>();
     const auto read = [=](const store::MayGoOn& may_go_on) {
@@ -42,7 +43,11 @@ class ReadLanesTest : public testing::Test {
       }
       return keys * bytes;
     };
-    const auto done = [=](const Status& status) { outcome->set_value({status, *scanned}); };
+    const auto done = [=](const Status& status, std::shared_ptr<UnsentAnswer> memory) {
+      if (unsent != nullptr) *unsent = memory;
+      memory.reset();
+      outcome->set_value({status, *scanned});
+    };
     lanes_.Run({.origin = origin, .read = read, .done = done});
     return outcome->get_future();
   }
@@ -162,7 +167,7 @@ TEST_F(ReadLanesTest, OnlyNewScansAreRefused) {
 TEST_F(ReadLanesTest, AnUnsentAnswerHoldsBackTheScansOfItsConnection) {
   std::shared_ptr<UnsentAnswer> unsent;
   const size_t bytes = ScanLimits().connection_unsent_bytes_max;
-  EXPECT_TRUE(Start({.holder = {1, 1}, .unsent_answer = &unsent}, 1, bytes).get().status.ok());
+  EXPECT_TRUE(Start({.holder = {1, 1}}, 1, bytes, &unsent).get().status.ok());
   std::future<Outcome> held = Start({.holder = {1, 1}}, kSliceKeys);
   EXPECT_TRUE(Start({.holder = {1, 2}}, kSliceKeys).get().status.ok());
   EXPECT_EQ(lanes_.stats().unsent_bytes, bytes);

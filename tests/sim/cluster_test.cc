@@ -51,11 +51,13 @@ TEST(SimClusterTest, FixedSeeds) {
   EXPECT_GT(all.watches.compacted, 0u);
   EXPECT_GT(all.watches.progress, 0u);
   EXPECT_GT(all.leases_ended, 0u);
-  EXPECT_GT(all.writes_delayed, 0u);
-  EXPECT_GT(all.requests_refused, 0u);
+  EXPECT_GT(all.leaders_named, 0u);
+  EXPECT_GT(all.admission.writes_delayed, 0u);
+  EXPECT_GT(all.admission.calls_delayed, 0u);
+  EXPECT_GT(all.admission.scans_begun_again, 0u);
+  for (const Limit limit : {Limit::kRequests, Limit::kScans, Limit::kQuota, Limit::kClientMemory})
+    EXPECT_GT(all.admission.refused_at(limit), 0u) << TextOf(limit).name;
   EXPECT_GT(all.lists.overtaken, 0u);
-  EXPECT_GT(all.lists.begun_again, 0u);
-  EXPECT_GT(all.lists.refused, 0u);
   EXPECT_GT(all.lists.cancelled, 0u);
 }
 

@@ -136,7 +136,6 @@ class SteppedCluster {
     }
   }
   void Turn(SimNode* each) {
-    if (each->HasLeaseWork()) each->WorkOnLeases();
     each->Wake();
     if (each->HasLogWork()) each->WriteLog();
     while (applies && each->HasApplyWork()) each->ApplySome();

@@ -24,6 +24,35 @@ bool MemoryBudget::Take(Use use, uint64_t bytes, Rank rank) {
   return false;
 }
 
+Limit MemoryBudget::LimitOf(Use use) {
+  switch (use) {
+    case kScans:
+      return Limit::kResponseMemory;
+    case kWrites:
+      return Limit::kWriteMemory;
+    case kConnections:
+      return Limit::kBufferMemory;
+    case kRequests:
+      return Limit::kRequestMemory;
+    case kLeases:
+      return Limit::kLeaseMemory;
+    case kUsers:
+      return Limit::kUserMemory;
+    default:
+      return Limit::kClientMemory;
+  }
+}
+
+void MemoryBudget::CountRefusal(Use use, Holder refused) {
+  refusals_.Note(LimitOf(use), Culprit(refused.client));
+}
+
+uint64_t MemoryBudget::Culprit(uint64_t otherwise) const {
+  const MutexLock lock(&shares_mutex_);
+  const uint64_t largest = shares_.Culprit();
+  return shares_.OfClient(largest) > reserve_bytes() / 4 ? largest : otherwise;
+}
+
 bool MemoryBudget::TryTake(Use use, uint64_t bytes, Rank rank) {
   uint64_t before = used(use);
   do {

@@ -18,6 +18,7 @@
 
 #include "common/machine/memory_plan.h"
 #include "common/machine/mutex.h"
+#include "common/shares/refusals.h"
 #include "common/shares/share_ledger.h"
 
 namespace raftkv {
@@ -106,8 +107,12 @@ class MemoryBudget {
   // Returns the most that leases, users or tokens may take.
   uint64_t LastingShare(Use use) const { return limit_bytes_ / (use == kLeases ? 4 : 8); }
 
-  void CountRefusal(Use use) { refusals_[use].fetch_add(1, std::memory_order_relaxed); }
-  uint64_t refusals(Use use) const { return refusals_[use].load(std::memory_order_relaxed); }
+  // Every part that can refuse a client has the budget, so it also keeps the record of refusals.
+  Refusals& refusals() const { return refusals_; }
+  static Limit LimitOf(Use use);
+  void CountRefusal(Use use, Holder refused = {});
+  // Returns the client that holds the most memory, or `otherwise` if none holds much.
+  uint64_t Culprit(uint64_t otherwise = 0) const;
 
   // The budget assumes that all caches and shares are full, which is rare. So work that it would
   // refuse may borrow this much of the memory that is really free. These three cost a system call.
@@ -131,11 +136,11 @@ class MemoryBudget {
   std::atomic<uint64_t> work_bytes_{0};
   std::function<uint64_t()> held_bytes_;
   // These lie between the limit, which all threads read, and the counts, which they write.
-  std::array<std::atomic<uint64_t>, kUses> refusals_{};
+  mutable Refusals refusals_;
   std::atomic<uint64_t> small_write_bytes_{0};  // a part of kWrites, and near it in memory
   std::array<std::atomic<uint64_t>, kUses> used_{};
   std::atomic<uint64_t> lent_bytes_{0};  // what kClients has borrowed beyond its planned room
-  Mutex shares_mutex_;
+  mutable Mutex shares_mutex_;
   ShareLedger shares_ RAFTKV_GUARDED_BY(shares_mutex_);
   uint64_t reserve_used_ RAFTKV_GUARDED_BY(shares_mutex_) = 0;
 };

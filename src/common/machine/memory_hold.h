@@ -35,7 +35,7 @@ class MemoryHold {
     } else if (budget_->TryTake(use_, bytes - bytes_, rank)) {
       SetBytes(bytes);
     } else if (!GrowFromReserve(bytes - bytes_)) {
-      budget_->CountRefusal(use_);
+      budget_->CountRefusal(use_, holder_);
     }
     return bytes_ == bytes;
   }

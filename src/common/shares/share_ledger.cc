@@ -50,6 +50,15 @@ std::optional<uint64_t> ShareLedger::LargestClient() const {
   return largest->first;
 }
 
+uint64_t ShareLedger::Culprit() const {
+  constexpr size_t kClientsPerCall = 16;
+  if (++asked_ * kClientsPerCall >= accounts_.size() || !accounts_.contains(culprit_)) {
+    culprit_ = LargestClient().value_or(0);
+    asked_ = 0;
+  }
+  return culprit_;
+}
+
 bool ShareLedger::MayUseReserve(Holder holder, uint64_t amount, uint64_t reserve,
                                 uint64_t used) const {
   const uint64_t left = reserve - std::min(reserve, used);

@@ -30,6 +30,8 @@ class ShareLedger {
   uint64_t OfConnection(Holder holder) const;
   // Returns the client that holds the most, if any holds something. It looks at every client.
   std::optional<uint64_t> LargestClient() const;
+  // Returns the same, or 0, for each of a flood of refusals. Among many clients it looks only now and then.
+  uint64_t Culprit() const;
 
   // Returns whether `holder` may take `amount` from a reserve of which `used` is taken.
   //
@@ -53,6 +55,8 @@ class ShareLedger {
 
   std::unordered_map<uint64_t, Account> accounts_;  // only of those that hold something
   uint64_t total_ = 0;
+  mutable uint64_t culprit_ = 0;
+  mutable size_t asked_ = 0;  // since it was looked for
 };
 
 // Tells how much of a reserve is taken, for a resource whose capacity changes and is not known.

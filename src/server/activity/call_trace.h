@@ -49,6 +49,7 @@ class CallTrace {
     phase_start_ = now;
   }
 
+  size_t request_bytes() const { return request_bytes_; }
   ActivityRecorder* recorder() const { return recorder_; }
 
  private:

@@ -12,7 +12,7 @@
 
 #include "common/shares/holder.h"
 #include "rpc/slot.h"
-#include "server/activity/write_order.h"
+#include "server/admission/write_order.h"
 
 namespace raftkv::server {
 
@@ -54,7 +54,13 @@ class ClientConnection {
   Holder holder() const { return {last_key_.load(std::memory_order_relaxed), number_}; }
 
   // Returns the place of a write that has just arrived.
-  std::shared_ptr<WritePlace> QueueWrite() const { return std::make_shared<WritePlace>(writes_); }
+  std::shared_ptr<WritePlace> QueueWrite(const TaskLoop& clock) const {
+    return std::make_shared<WritePlace>(writes_, clock);
+  }
+  // Returns whose rate limits a call by `user` is subject to.
+  rpc::ConnectionOwner OwnerFor(std::string_view user) const {
+    return {std::string(WithoutPort(address_)), certificate_, std::string(user)};
+  }
 
  private:
   friend class ActivityRecorder;

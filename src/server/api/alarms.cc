@@ -4,10 +4,6 @@
 
 namespace raftkv::server {
 
-Status Alarms::CheckPut() const {
-  return store_->raised_alarms().no_space ? ErrNoSpace() : Status::Ok();
-}
-
 Status Alarms::CheckWrite() const {
   return store_->raised_alarms().corrupt ? ErrCorrupt() : Status::Ok();
 }

@@ -14,9 +14,9 @@ class Alarms {
   // Reads the alarms from `store`, which must outlive this object.
   explicit Alarms(const store::KvStore* store) : store_(store) {}
 
+  bool lacks_space() const { return store_->raised_alarms().no_space; }
   // Return the error for a request that the raised alarms forbid, or OK. As in etcd, one corrupt
   // member stops all writes. Unlike in etcd, that member serves no reads either.
-  Status CheckPut() const;    // for what needs space on disk
   Status CheckWrite() const;  // for every change of the data
   Status CheckRead() const;
 

@@ -28,6 +28,8 @@ void AuthApi::ChangeWithPassword(std::shared_ptr<rights::Change> change,
                                  const RequestContext& context, Done<Response> done) {
   auto with_hash = [this, change, hash, context,
                     done = std::move(done)](StatusOr<std::string> result) {
+    if (result.status().code() == Code::kResourceExhausted)
+      path_->admission()->refusals().Note(Limit::kLogins, /*holder=*/0);
     if (!result.ok()) {
       done(result.status(), {});
       return;
@@ -97,18 +99,18 @@ void AuthApi::Authenticate(etcdserverpb::AuthenticateRequest request, const Requ
     done(std::move(status), {});
     return;
   }
-  auto log_in = [this, request = std::move(request),
+  auto log_in = [this, holder = context.holder(), request = std::move(request),
                  done = std::move(done)](raftkv::Status confirmed) {
     if (!confirmed.ok()) {
       done(std::move(confirmed), {});
       return;
     }
-    readers_->Post([this, request, done] { LogIn(request, done); });
+    readers_->Post([this, request, holder, done] { LogIn(request, holder, done); });
   };
   path_->Barrier(ReadNeeds::kRights, std::move(log_in), /*timeout=*/{}, context.holder());
 }
 
-void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request,
+void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request, Holder holder,
                     const Done<etcdserverpb::AuthenticateResponse>& done) {
   const std::shared_ptr<const store::AuthState> state = store_->auth();
   if (!state->enabled()) {
@@ -116,7 +118,9 @@ void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request,
     return;
   }
   logins_->LogIn(state, request.name(), request.password(),
-                 [this, done](StatusOr<std::string> token) {
+                 [this, holder, done](StatusOr<std::string> token) {
+                   if (token.status().code() == Code::kResourceExhausted)
+                     path_->admission()->refusals().Note(Limit::kLogins, holder.client);
                    if (!token.ok()) {
                      done(token.status(), {});
                      return;

@@ -68,7 +68,7 @@ class AuthApi {
   template <typename Response>
   void ChangeWithPassword(std::shared_ptr<rights::Change> change, const std::string& password,
                           std::string* hash, const RequestContext& context, Done<Response> done);
-  void LogIn(const etcdserverpb::AuthenticateRequest& request,
+  void LogIn(const etcdserverpb::AuthenticateRequest& request, Holder holder,
              const Done<etcdserverpb::AuthenticateResponse>& done);
   // Answers from a state that is at least as new as the call.
   template <typename Response>

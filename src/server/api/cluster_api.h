@@ -13,6 +13,7 @@
 #include "server/api/request_path.h"
 #include "server/config/member_identity.h"
 #include "server/config/options.h"
+#include "server/loop/raft_loop.h"
 #include "server/net/member_client.h"
 #include "start/facts.h"
 #include "store/kv_store.h"

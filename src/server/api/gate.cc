@@ -9,9 +9,9 @@ namespace {
 using FirstCheck = GateNotes::FirstCheck;
 
 // Returns whether a level of the audit log includes a call.
-bool IsWanted(AuditLevel level, const CallKind& kind) {
-  if (level == AuditLevel::kAll || kind.path.starts_with("/etcdserverpb.Auth/")) return true;
-  return level == AuditLevel::kWrite && kind.changes;
+bool IsWanted(AuditLevel level, const CallSpec& spec) {
+  if (level == AuditLevel::kAll || spec.path.starts_with("/etcdserverpb.Auth/")) return true;
+  return level == AuditLevel::kWrite && IsChange(spec.kind);
 }
 
 std::unique_ptr<google::protobuf::Message> CopyOfRequest(const RequestRules& rules,
@@ -25,7 +25,7 @@ std::unique_ptr<google::protobuf::Message> CopyOfRequest(const RequestRules& rul
 void NoteIgnoredCredentials(ServerCall* call, const google::protobuf::Message& request) {
   // Adding a user without a name fails with ErrUserEmpty too, and trying again would not help.
   using UserAdd = etcdserverpb::AuthUserAddRequest;
-  const bool adds_nameless_user = call->gate_notes.rules == &kRulesOf<UserAdd> &&
+  const bool adds_nameless_user = request.GetDescriptor() == UserAdd::descriptor() &&
                                   static_cast<const UserAdd&>(request).name().empty();
   if (!adds_nameless_user) call->context.ignored_credentials = true;
 }
@@ -34,7 +34,7 @@ void NoteIgnoredCredentials(ServerCall* call, const google::protobuf::Message& r
 void NoteFullCheck(ServerCall* call, const google::protobuf::Message& request) {
   GateNotes& notes = call->gate_notes;
   if (notes.is_read) {
-    if (notes.rules->needs_user) notes.request = CopyOfRequest(*notes.rules, request);
+    if (notes.spec->rules->needs_user) notes.request = CopyOfRequest(*notes.spec->rules, request);
   } else if (!call->context.caller && !call->context.credentials.empty()) {
     NoteIgnoredCredentials(call, request);
   }
@@ -46,7 +46,7 @@ std::unique_ptr<google::protobuf::Message> RecallRequest(ServerCall* call) {
   GateNotes& notes = call->gate_notes;
   if (notes.first_check != FirstCheck::kCachedLogin) return std::move(notes.request);
   // A front end that caches logins keeps the request's bytes.
-  std::unique_ptr<google::protobuf::Message> request(notes.rules->make_request());
+  std::unique_ptr<google::protobuf::Message> request(notes.spec->rules->make_request());
   if (!call->Read(request.get())) return nullptr;
   return request;
 }
@@ -57,29 +57,28 @@ std::unique_ptr<google::protobuf::Message> RecallRequest(ServerCall* call) {
 
 bool Gate::AdmitAtOnce(ServerCall* call, const Message& request) const {
   GateNotes& notes = call->gate_notes;
-  const RequestRules& rules = *notes.rules;
-  if (!rules.needs_latest_rights && is_open()) {
+  const CallSpec& spec = *notes.spec;
+  if (!spec.Has(kLatestRights) && is_open()) {
     notes.first_check = FirstCheck::kAuthIsOff;
-    call->context.auth_stamp = 0;
     if (!notes.is_read && call->HasCredentials()) NoteIgnoredCredentials(call, request);
     return true;
   }
   // Takes the stamp before the rights, so that the second check notices any change in between.
-  call->context.auth_stamp = parts_.store->auth_stamp();
+  call->gate_notes.auth_stamp = parts_.store->auth_stamp();
   if (AdmitByCachedLogin(call, request)) {
     notes.first_check = FirstCheck::kCachedLogin;
     return true;
   }
   PrepareFullCheck(call, request);
-  if (rules.needs_latest_rights || !Decide(rules, &call->context, request).ok()) return false;
+  if (spec.Has(kLatestRights) || !Decide(spec, &call->context, request).ok()) return false;
   NoteFullCheck(call, request);
   return true;
 }
 
 bool Gate::AdmitByCachedLogin(ServerCall* call, const Message& request) const {
-  const auto check_keys = call->gate_notes.rules->check_keys;
+  const auto check_keys = call->gate_notes.spec->rules->check_keys;
   if (check_keys == nullptr) return false;
-  const RecentLogins::Login* login = FindLogin(call->GetShortcut(), call->context.auth_stamp);
+  const RecentLogins::Login* login = FindLogin(call->GetShortcut(), call->gate_notes.auth_stamp);
   if (login == nullptr) return false;
   if (login->rights != nullptr && !check_keys(*login->rights, request).ok()) return false;
   call->context.caller = login->caller;
@@ -88,14 +87,14 @@ bool Gate::AdmitByCachedLogin(ServerCall* call, const Message& request) const {
 
 void Gate::PrepareFullCheck(ServerCall* call, const Message& request) const {
   call->ReadCredentials();
-  if (parts_.audit != nullptr) call->gate_notes.keys = call->gate_notes.rules->keys(request);
+  if (parts_.audit != nullptr) call->gate_notes.keys = call->gate_notes.spec->rules->keys(request);
 }
 
 void Gate::AdmitLater(decltype(&Gate::DecideAfterReplay) decide, ServerCall* call,
                       const Message& request, std::function<void(Message&&)> serve) const {
-  const RequestRules& rules = *call->gate_notes.rules;
-  const std::shared_ptr<Message> waiting = CopyOfRequest(rules, request);
-  (this->*decide)(rules, &call->context, waiting,
+  const CallSpec& spec = *call->gate_notes.spec;
+  const std::shared_ptr<Message> waiting = CopyOfRequest(*spec.rules, request);
+  (this->*decide)(spec, &call->context, waiting,
                   [this, call, waiting, serve = std::move(serve)](const Status& admitted) {
                     if (!admitted.ok()) {
                       Finish(call, admitted, /*response=*/nullptr, /*limit=*/nullptr);
@@ -108,7 +107,8 @@ void Gate::AdmitLater(decltype(&Gate::DecideAfterReplay) decide, ServerCall* cal
 
 // --- The second check, and the answer ---------------------------------------------------------
 
-void Gate::Finish(ServerCall* call, Status status, Message* response, AnswerLimiter limit) const {
+void Gate::Finish(ServerCall* call, Status status, AnyResponse response,
+                  AnswerLimiter limit) const {
   GateNotes& notes = call->gate_notes;
   if (status.ok()) {
     if (notes.is_read) status = CheckReadAgain(call, response, limit);
@@ -117,18 +117,19 @@ void Gate::Finish(ServerCall* call, Status status, Message* response, AnswerLimi
     // member did not yet know that authentication is on, which is not the client's fault.
     status = ErrAskAgain();
   }
-  if (parts_.audit != nullptr) Audit(notes.kind, call->context, std::move(notes.keys), status);
-  call->Finish(status, response);
+  if (parts_.audit != nullptr) Audit(*notes.spec, call->context, std::move(notes.keys), status);
+  call->Finish(status, std::move(response));
 }
 
-Status Gate::CheckReadAgain(ServerCall* call, Message* response, AnswerLimiter limit) const {
+Status Gate::CheckReadAgain(ServerCall* call, const AnyResponse& response,
+                            AnswerLimiter limit) const {
   const GateNotes& notes = call->gate_notes;
   RequestContext* const context = &call->context;
-  if (parts_.store->auth_stamp() != context->auth_stamp) {
-    if (notes.rules->needs_user) {
+  if (parts_.store->auth_stamp() != notes.auth_stamp) {
+    if (notes.spec->rules->needs_user) {
       const std::unique_ptr<Message> request = RecallRequest(call);
       if (request == nullptr) return ErrAskAgain();
-      RAFTKV_RETURN_IF_ERROR(Decide(*notes.rules, context, *request));
+      RAFTKV_RETURN_IF_ERROR(Decide(*notes.spec, context, *request));
     } else {
       Recognize(context);  // anybody may make this call, but the audit log names the user
     }
@@ -138,24 +139,25 @@ Status Gate::CheckReadAgain(ServerCall* call, Message* response, AnswerLimiter l
   return Limit(context, response, limit);
 }
 
-Status Gate::Limit(RequestContext* context, Message* response, AnswerLimiter limit) const {
+Status Gate::Limit(RequestContext* context, const AnyResponse& response,
+                   AnswerLimiter limit) const {
   const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
   // Skip the limit only if authentication is known to be off. A replay may yet turn it on.
   if (!state->enabled() && (KnowsRights() || context->caller)) return Status::Ok();
   const StatusOr<const store::User*> user = FindNonRootUser(*state, context);
-  if (!user.ok()) return LimitWhole(limit, nullptr, *parts_.store, response, context->encoded_keys);
+  if (!user.ok()) return LimitWhole(limit, nullptr, *parts_.store, response);
   if (*user == nullptr) return Status::Ok();
   const NonRootUser caller{context->caller->user, **user};
-  return LimitWhole(limit, &caller, *parts_.store, response, context->encoded_keys);
+  return LimitWhole(limit, &caller, *parts_.store, response);
 }
 
 // --- Deciding by the rights -------------------------------------------------------------------
 
-Status Gate::Decide(const RequestRules& rules, RequestContext* context,
-                    const Message& request) const {
-  if (rules.needs_user && !rules.tells_only_status) {
+Status Gate::Decide(const CallSpec& spec, RequestContext* context, const Message& request) const {
+  const RequestRules& rules = *spec.rules;
+  if (rules.needs_user && !spec.Has(kKnownRights)) {
     const bool is_own = context->caller && context->caller->is_member();
-    if (!is_own && !KnowsRights()) return TooEarlyFor(rules, request);
+    if (!is_own && !KnowsRights()) return TooEarlyFor(request);
   }
   if (parts_.store->auth_stamp() == 0) return Status::Ok();
   const std::shared_ptr<const store::AuthState> state = parts_.store->auth();
@@ -171,34 +173,45 @@ Status Gate::Decide(const RequestRules& rules, RequestContext* context,
   return invalid.ok() ? refusal : invalid;
 }
 
-void Gate::DecideAfterCatchUp(const RequestRules& rules, RequestContext* context,
+void Gate::Admit(const CallSpec& spec, RequestContext* context,
+                 std::shared_ptr<const Message> request,
+                 std::function<void(const Status&)> then) const {
+  if (parts_.path->IsStartingFor(*context)) {
+    DecideAfterReplay(spec, context, std::move(request), std::move(then));
+  } else if (!spec.Has(kLatestRights) && Decide(spec, context, *request).ok()) {
+    then(Status::Ok());
+  } else {
+    DecideAfterCatchUp(spec, context, std::move(request), std::move(then));
+  }
+}
+
+void Gate::DecideAfterCatchUp(const CallSpec& spec, RequestContext* context,
                               std::shared_ptr<const Message> request,
                               std::function<void(const Status&)> then) const {
-  CatchUp(context->holder(), [this, &rules, context, request = std::move(request),
+  CatchUp(context->holder(), [this, &spec, context, request = std::move(request),
                               then = std::move(then)](const Status& caught_up) {
-    then(caught_up.ok() ? Decide(rules, context, *request) : caught_up);
+    then(caught_up.ok() ? Decide(spec, context, *request) : caught_up);
   });
 }
 
-void Gate::DecideAfterReplay(const RequestRules& rules, RequestContext* context,
+void Gate::DecideAfterReplay(const CallSpec& spec, RequestContext* context,
                              std::shared_ptr<const Message> request,
                              std::function<void(const Status&)> then) const {
-  const auto decide = [this, &rules, context, request = std::move(request),
+  const auto decide = [this, &spec, context, request = std::move(request),
                        then = std::move(then)](const Status& replayed) {
     if (!replayed.ok()) return then(replayed);
-    context->auth_stamp = parts_.store->auth_stamp();
-    if (!rules.needs_latest_rights && Decide(rules, context, *request).ok())
-      return then(Status::Ok());
-    DecideAfterCatchUp(rules, context, request, then);
+    if (!spec.Has(kLatestRights) && Decide(spec, context, *request).ok()) return then(Status::Ok());
+    DecideAfterCatchUp(spec, context, request, then);
   };
   parts_.path->AwaitStart(*context, [this, decide](const Status& replayed) {
     parts_.readers->Post([decide, replayed] { decide(replayed); });
   });
 }
 
-Status Gate::TooEarlyFor(const RequestRules& rules, const Message& request) const {
+Status Gate::TooEarlyFor(const Message& request) const {
   using Range = etcdserverpb::RangeRequest;
-  if (&rules == &kRulesOf<Range> && static_cast<const Range&>(request).serializable()) {
+  if (request.GetDescriptor() == Range::descriptor() &&
+      static_cast<const Range&>(request).serializable()) {
     return ErrCatchingUp();
   }
   // A learner would refuse most other calls later, too.
@@ -274,13 +287,13 @@ void Gate::CatchUp(Holder holder, std::function<void(const Status&)> then) const
   parts_.path->Barrier(ReadNeeds::kSettings, go_on, /*timeout=*/{}, holder);
 }
 
-void Gate::Audit(const CallKind& kind, const RequestContext& context, std::string keys,
+void Gate::Audit(const CallSpec& spec, const RequestContext& context, std::string keys,
                  const Status& result) const {
   if (parts_.audit == nullptr) return;
-  if (!IsRefusedByRights(result) && !IsWanted(parts_.audit->level(), kind)) return;
+  if (!IsRefusedByRights(result) && !IsWanted(parts_.audit->level(), spec)) return;
   AuditEntry entry;
   entry.time = std::chrono::system_clock::now();
-  entry.call = kind.path;
+  entry.call = spec.path;
   if (context.caller) entry.user = context.caller->user;
   entry.address = context.credentials.address;
   entry.certificate_name = context.credentials.certificate_name;

@@ -20,7 +20,6 @@
 #include <type_traits>
 #include <utility>
 
-#include "server/api/gate_notes.h"
 #include "server/api/methods.h"
 #include "server/api/request_path.h"
 #include "server/api/request_rules.h"
@@ -53,21 +52,20 @@ class Gate {
   bool is_open() const { return auth_is_off() && parts_.audit == nullptr; }
 
   // Checks and serves a call that has one request. Either finishes it with an error, or gives
-  // `serve` the request, its context and a Done<Response> for the answer. Every call takes the same
+  // `serve` the request, its context and a Done<Result> for the answer. Every call takes the same
   // steps: the first check (AdmitAtOnce, or else AdmitLater), `serve`, and Finish.
-  template <typename Response, typename Request, typename Serve>
-  void Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const;
+  template <typename Result, typename Request, typename Serve>
+  void Pass(ServerCall* call, const CallSpec& spec, Request request, const Serve& serve) const;
 
   // Checks a call, and gives `then` OK or the error, at once or later on another thread. Sets the
   // caller in `context`. `*context` must live until `then` is called.
-  template <typename Request, typename Then>
-  void Admit(RequestContext* context, std::shared_ptr<Request> request, Then then) const;
+  void Admit(const CallSpec& spec, RequestContext* context,
+             std::shared_ptr<const google::protobuf::Message> request,
+             std::function<void(const Status&)> then) const;
 
   // Checks a call by the rights that this member knows now, without catching up first.
-  template <typename Request>
-  Status Decide(RequestContext* context, const Request& request) const {
-    return Decide(kRulesOf<Request>, context, request);
-  }
+  Status Decide(const CallSpec& spec, RequestContext* context,
+                const google::protobuf::Message& request) const;
 
   // Returns the caller's present rights; null if it may do everything. Streams need this because
   // they stay open when rights change.
@@ -88,7 +86,7 @@ class Gate {
 
   // Adds a call to the audit log if the log's level includes it. `keys` says what the call was
   // about.
-  void Audit(const CallKind& kind, const RequestContext& context, std::string keys,
+  void Audit(const CallSpec& spec, const RequestContext& context, std::string keys,
              const Status& result) const;
 
  private:
@@ -102,16 +100,15 @@ class Gate {
   bool AdmitByCachedLogin(ServerCall* call, const Message& request) const;
   void PrepareFullCheck(ServerCall* call, const Message& request) const;
   // Ends every call that was given to Pass: checks a read again, writes the audit log, and answers.
-  void Finish(ServerCall* call, Status status, Message* response, AnswerLimiter limit) const;
+  void Finish(ServerCall* call, Status status, AnyResponse response, AnswerLimiter limit) const;
   // Checks a read again if rights have changed since the first check, and limits its answer.
-  Status CheckReadAgain(ServerCall* call, Message* response, AnswerLimiter limit) const;
-  Status Limit(RequestContext* context, Message* response, AnswerLimiter limit) const;
+  Status CheckReadAgain(ServerCall* call, const AnyResponse& response, AnswerLimiter limit) const;
+  Status Limit(RequestContext* context, const AnyResponse& response, AnswerLimiter limit) const;
 
-  Status Decide(const RequestRules& rules, RequestContext* context, const Message& request) const;
-  void DecideAfterCatchUp(const RequestRules& rules, RequestContext* context,
+  void DecideAfterCatchUp(const CallSpec& spec, RequestContext* context,
                           std::shared_ptr<const Message> request,
                           std::function<void(const Status&)> then) const;
-  void DecideAfterReplay(const RequestRules& rules, RequestContext* context,
+  void DecideAfterReplay(const CallSpec& spec, RequestContext* context,
                          std::shared_ptr<const Message> request,
                          std::function<void(const Status&)> then) const;
   // Checks the call with one of the two functions above. Then finishes it with an error, or gives
@@ -123,7 +120,7 @@ class Gate {
     return knows_rights_;
   }
   // Returns the error for a call that arrives while this member is still replaying the rights.
-  Status TooEarlyFor(const RequestRules& rules, const Message& request) const;
+  Status TooEarlyFor(const Message& request) const;
   // Identifies the caller. Returns its user, or null if it may do everything.
   StatusOr<const store::User*> FindNonRootUser(const store::AuthState& state,
                                                RequestContext* context) const;
@@ -133,37 +130,24 @@ class Gate {
   mutable std::atomic<bool> knows_rights_{false};
 };
 
-template <typename Response, typename Request, typename Serve>
-void Gate::Pass(ServerCall* call, const CallKind& kind, Request request, const Serve& serve) const {
-  call->gate_notes.kind = kind;
-  call->gate_notes.rules = &kRulesOf<Request>;
-  call->gate_notes.is_read = IsRead(request, kind, call->context);
+template <typename Result, typename Request, typename Serve>
+void Gate::Pass(ServerCall* call, const CallSpec& spec, Request request, const Serve& serve) const {
+  call->gate_notes.spec = &spec;
+  call->gate_notes.is_read = IsRead(request, spec.kind, call->context);
   const auto serve_and_finish = [this, call, serve](Message&& admitted) {
     // Captures only two pointers, which std::function holds without an allocation.
-    const auto finish = [this, call](Status status, Response&& response) {
-      Finish(call, std::move(status), &response, AnswerLimiterOf<Response>());
+    const auto finish = [this, call](Status status, Result&& result) {
+      Finish(call, std::move(status), &result, AnswerLimiterOf<FieldsOf<Result>>());
     };
     serve(static_cast<Request&&>(admitted), call->context, finish);
   };
-  if (kWaitsForReplay<Request> && parts_.path->IsStartingFor(call->context)) {
+  if (!spec.Has(kBeforeReplay) && parts_.path->IsStartingFor(call->context)) {
     PrepareFullCheck(call, request);
     AdmitLater(&Gate::DecideAfterReplay, call, request, serve_and_finish);
   } else if (AdmitAtOnce(call, request)) {
     serve_and_finish(std::move(request));
   } else {
     AdmitLater(&Gate::DecideAfterCatchUp, call, request, serve_and_finish);
-  }
-}
-
-template <typename Request, typename Then>
-void Gate::Admit(RequestContext* context, std::shared_ptr<Request> request, Then then) const {
-  const RequestRules& rules = kRulesOf<std::remove_const_t<Request>>;
-  if (parts_.path->IsStartingFor(*context)) {
-    DecideAfterReplay(rules, context, std::move(request), std::move(then));
-  } else if (!rules.needs_latest_rights && Decide(rules, context, *request).ok()) {
-    then(Status::Ok());
-  } else {
-    DecideAfterCatchUp(rules, context, std::move(request), std::move(then));
   }
 }
 

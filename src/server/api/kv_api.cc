@@ -13,43 +13,6 @@
 namespace raftkv::server {
 namespace {
 
-// Over HTTP, hundreds of values can wait to be turned into JSON, and nothing counts them until then.
-Done<etcdserverpb::RangeResponse> RefuseLargeIfShort(const MemoryBudget* memory,
-                                                     Done<etcdserverpb::RangeResponse> done) {
-  return [memory, done = std::move(done)](Status status, etcdserverpb::RangeResponse&& response) {
-    constexpr size_t kMargin = 24;  // for the JSON of this answer, and of those that wait before it
-    const size_t bytes = response.kvs().empty() ? 0 : response.kvs(0).value().size();
-    if (bytes > MemoryBudget::kSmallBytes && memory->HeadroomBytes() < kMargin * bytes)
-      return done(ErrTooManyRequests(), {});
-    done(std::move(status), std::move(response));
-  };
-}
-
-// A write's response can't be refused or made again, so its keys go to a file if they are large, or
-// if many responses wait for their clients already.
-template <typename Response>
-Done<Response> SpillIfLarge(const ReadLanes* lanes, store::EncodedKeys* keys, Done<Response> done) {
-  if (keys == nullptr || lanes->spill_space() == nullptr) return done;
-  return [lanes, keys, done = std::move(done)](Status status, Response&& response) {
-    const MemoryBudget& memory = lanes->memory();
-    const size_t bytes = response.ByteSizeLong();
-    if (bytes > MemoryBudget::kSmallBytes &&
-        4 * bytes + memory.used(MemoryBudget::kConnections) > memory.pool_bytes() / 4) {
-      keys->SpillTo(lanes->spill_space(), /*memory_max=*/0);
-      store::ForEachOperation(&response, [keys](auto* operation) { keys->MoveFrom(operation); });
-      // On a full disk they stay in memory, where the next write's response must still find room.
-      const size_t kept = keys->memory_bytes();
-      if (kept > store::kWriteAnswerBytesMax / 16 &&
-          kept + memory.used(MemoryBudget::kConnections) > memory.pool_bytes() &&
-          memory.SpareBytes() < kept) {
-        keys->Clear();
-        return done(ErrAnswerTooLarge(response.header().revision()), {});
-      }
-    }
-    done(std::move(status), std::move(response));
-  };
-}
-
 // Such a member holds a whole delete in memory, and probably has the same limit as this one.
 bool HasMemberWithoutSlices(const store::KvStore& store) {
   return std::ranges::any_of(store.Members(), [](const etcdserverpb::Member& member) {
@@ -88,7 +51,6 @@ void KvApi::Write(store::CommandType type, const Request& request, const Request
 template <typename Request, typename Response>
 void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestContext& context,
                        Done<Response> done) {
-  done = SpillIfLarge(lanes_, context.encoded_keys, std::move(done));
   if (!store::DeletesRanges(request)) {
     Write(type, request, context, std::move(done));
     return;
@@ -100,7 +62,7 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
       /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {
         store::DeleteLimits limits;
-        const MemoryBudget& memory = lanes_->memory();
+        const MemoryBudget& memory = *path_->admission()->memory();
         if (HasMemberWithoutSlices(*store_))
           limits.memory_max = std::max(memory.pool_bytes(), memory.HeadroomBytes());
         return store_->CheckDeletes(*shared, may_go_on, limits);
@@ -115,31 +77,35 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
 }
 
 void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& context,
-                  Done<etcdserverpb::RangeResponse> done) {
+                  Done<Large<etcdserverpb::RangeResponse>> done) {
   if (Status status = store::Validate(request); !status.ok()) {
     done(std::move(status), {});
     return;
   }
   const auto shared = std::make_shared<const etcdserverpb::RangeRequest>(std::move(request));
-  RequestPath::Reading<etcdserverpb::RangeResponse> reading;
+  RequestPath::Reading<Large<etcdserverpb::RangeResponse>> reading;
   if (shared->range_end().empty()) {
     reading.read = [this, shared] { return store_->Range(*shared); };
     reading.read_at_once = [this, shared] { return store_->GetInMemory(*shared); };
-    if (!context.is_grpc) done = RefuseLargeIfShort(&lanes_->memory(), std::move(done));
-  } else {
-    store::ReadLimits limits{.page_bytes = context.page_bytes};
-    if (context.encoded_keys != nullptr && store::IsInKeyOrder(*shared)) {
-      limits.encoded = context.encoded_keys;
-      limits.answer_bytes_max = store::kEncodedAnswerBytesMax;
+    if (!context.library.is_grpc) {
+      done = [this, holder = context.holder(), done = std::move(done)](
+                 Status status, Large<etcdserverpb::RangeResponse>&& found) {
+        if (status.ok() && !found.fields.kvs().empty())
+          status =
+              path_->admission()->AdmitValueForJson(found.fields.kvs(0).value().size(), holder);
+        done(std::move(status), std::move(found));
+      };
     }
-    reading.scan = [this, shared, limits,
-                    keys = context.encoded_keys](const store::MayGoOn& may_go_on) {
-      store::ReadLimits supervised = limits;
-      supervised.may_go_on = may_go_on;
-      if (supervised.encoded == nullptr) supervised.encoded = IfSpilling(keys);
-      return store_->Range(*shared, supervised);
+  } else {
+    reading.scan = [this, shared, page_bytes = context.paging.bytes](
+                       const store::MayGoOn& may_go_on, store::EncodedKeys* keys) {
+      store::ReadLimits limits{.may_go_on = may_go_on};
+      limits.page_bytes = page_bytes;
+      limits.encoded = keys;
+      if (store::IsInKeyOrder(*shared)) limits.answer_bytes_max = store::kEncodedAnswerBytesMax;
+      return store_->Range(*shared, limits);
     };
-    reading.is_large = context.page_bytes > ReadLanes::kSmallBytesMax;
+    reading.is_large = context.paging.bytes > ReadLanes::kSmallBytesMax;
   }
   reading.origin = ReadOrigin::Of(context);
   reading.done = std::move(done);
@@ -147,19 +113,18 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
 }
 
 void KvApi::Put(etcdserverpb::PutRequest request, const RequestContext& context,
-                Done<etcdserverpb::PutResponse> done) {
+                Done<Large<etcdserverpb::PutResponse>> done) {
   Status status = store::Validate(request);
-  if (status.ok()) status = alarms_->CheckPut();
+  if (status.ok()) status = path_->admission()->AdmitData();
   if (!status.ok()) {
     done(std::move(status), {});
     return;
   }
-  if (request.prev_kv()) done = SpillIfLarge(lanes_, context.encoded_keys, std::move(done));
   Write(store::CommandType::kPut, request, context, std::move(done));
 }
 
 void KvApi::DeleteRange(etcdserverpb::DeleteRangeRequest request, const RequestContext& context,
-                        Done<etcdserverpb::DeleteRangeResponse> done) {
+                        Done<Large<etcdserverpb::DeleteRangeResponse>> done) {
   if (Status status = store::Validate(request); !status.ok()) {
     done(std::move(status), {});
     return;
@@ -168,7 +133,7 @@ void KvApi::DeleteRange(etcdserverpb::DeleteRangeRequest request, const RequestC
 }
 
 void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
-                Done<etcdserverpb::TxnResponse> done) {
+                Done<Large<etcdserverpb::TxnResponse>> done) {
   if (Status status = store::Validate(request, txn_ops_max_); !status.ok()) {
     done(std::move(status), {});
     return;
@@ -178,17 +143,18 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
   if (store::IsReadOnly(request) && !context.session.present()) {
     context.EndWrite();
     const bool serializable = store::IsSerializable(request);
-    RequestPath::Reading<etcdserverpb::TxnResponse> reading;
+    RequestPath::Reading<Large<etcdserverpb::TxnResponse>> reading;
     const auto shared = std::make_shared<const etcdserverpb::TxnRequest>(std::move(request));
-    reading.scan = [this, shared, keys = context.encoded_keys](const store::MayGoOn& may_go_on) {
-      return store_->ReadOnlyTxn(*shared, {.may_go_on = may_go_on, .encoded = IfSpilling(keys)});
+    reading.scan = [this, shared](const store::MayGoOn& may_go_on, store::EncodedKeys* keys) {
+      return store_->ReadOnlyTxn(*shared, {.may_go_on = may_go_on, .encoded = keys});
     };
     reading.origin = ReadOrigin::Of(context);
     reading.done = std::move(done);
     path_->Read(serializable, std::move(reading));
     return;
   }
-  if (Status status = alarms_->CheckPut(); !status.ok() && Puts(request)) {
+  if (Status status = Puts(request) ? path_->admission()->AdmitData() : Status::Ok();
+      !status.ok()) {
     done(std::move(status), {});
     return;
   }
@@ -209,7 +175,7 @@ void KvApi::Compact(etcdserverpb::CompactionRequest request, const RequestContex
           return;
         }
         auto answer = std::make_shared<etcdserverpb::CompactionResponse>(std::move(response));
-        apply_loop_->WhenCompacted(revision, [answer, done](bool compacted) {
+        when_compacted_(revision, [answer, done](bool compacted) {
           if (compacted) {
             done(Status::Ok(), std::move(*answer));
           } else {

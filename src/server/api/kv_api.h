@@ -7,7 +7,6 @@
 #include "server/api/read_lanes.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
-#include "store/apply_loop.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {
@@ -15,26 +14,29 @@ namespace raftkv::server {
 // All functions are thread-safe and don't block.
 class KvApi {
  public:
+  // Works like store::ApplyLoop::WhenCompacted.
+  using WhenCompacted = std::function<void(int64_t revision, std::function<void(bool)> then)>;
+
   // Keeps the pointers, which must outlive this object. `txn_ops_max` limits the operations of a
   // transaction's branch.
   KvApi(RequestPath* path, const Alarms* alarms, store::KvStore* store,
-        store::ApplyLoop* apply_loop, ReadLanes* lanes, QuotaGuard* quotas, int txn_ops_max)
+        WhenCompacted when_compacted, ReadLanes* lanes, QuotaGuard* quotas, int txn_ops_max)
       : path_(path),
         alarms_(alarms),
         store_(store),
-        apply_loop_(apply_loop),
+        when_compacted_(std::move(when_compacted)),
         lanes_(lanes),
         quotas_(quotas),
         txn_ops_max_(txn_ops_max) {}
 
   void Range(etcdserverpb::RangeRequest request, const RequestContext& context,
-             Done<etcdserverpb::RangeResponse> done);
+             Done<Large<etcdserverpb::RangeResponse>> done);
   void Put(etcdserverpb::PutRequest request, const RequestContext& context,
-           Done<etcdserverpb::PutResponse> done);
+           Done<Large<etcdserverpb::PutResponse>> done);
   void DeleteRange(etcdserverpb::DeleteRangeRequest request, const RequestContext& context,
-                   Done<etcdserverpb::DeleteRangeResponse> done);
+                   Done<Large<etcdserverpb::DeleteRangeResponse>> done);
   void Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
-           Done<etcdserverpb::TxnResponse> done);
+           Done<Large<etcdserverpb::TxnResponse>> done);
   void Compact(etcdserverpb::CompactionRequest request, const RequestContext& context,
                Done<etcdserverpb::CompactionResponse> done);
 
@@ -52,7 +54,7 @@ class KvApi {
   RequestPath* const path_;
   const Alarms* const alarms_;
   store::KvStore* const store_;
-  store::ApplyLoop* const apply_loop_;
+  const WhenCompacted when_compacted_;
   ReadLanes* const lanes_;
   QuotaGuard* const quotas_;
   const int txn_ops_max_;

@@ -37,7 +37,7 @@ LeaseApi::LeaseApi(NodeId self, std::chrono::milliseconds election_timeout, cons
       ttl_min_s_((election_timeout.count() * 3 + 1999) / 2000),
       parts_(parts),
       ids_(self) {
-  room_->memory = parts.memory;
+  room_->memory = parts.path->admission()->memory();
 }
 
 // --- Grant and revoke -------------------------------------------------------------------------
@@ -47,7 +47,7 @@ void LeaseApi::Grant(etcdserverpb::LeaseGrantRequest request, const RequestConte
   Status status;
   if (request.ttl() > store::kLeaseTtlMaxS) status = ErrLeaseTtlTooLarge();
   if (status.ok()) status = parts_.alarms->CheckWrite();
-  if (status.ok()) status = parts_.alarms->CheckPut();
+  if (status.ok()) status = parts_.path->admission()->AdmitData();
   if (!status.ok()) {
     done(std::move(status), {});
     return;
@@ -91,7 +91,7 @@ void LeaseApi::Revoke(etcdserverpb::LeaseRevokeRequest request, const RequestCon
 
 void LeaseApi::TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request,
                           const RequestContext& context,
-                          Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
+                          Done<Large<etcdserverpb::LeaseTimeToLiveResponse>> done) {
   Status status = parts_.alarms->CheckRead();
   if (status.ok()) status = parts_.path->CheckVoting();
   if (!status.ok()) {
@@ -115,7 +115,7 @@ void LeaseApi::TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request,
                         }
                         parts_.path->FillHeader(response.mutable_header());
                         response.mutable_header()->set_revision(parts_.store->revision());
-                        done(Status::Ok(), std::move(response));
+                        done(Status::Ok(), {std::move(response)});
                       });
 }
 
@@ -123,11 +123,12 @@ void LeaseApi::TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request,
 // behind, because a follower can apply and acknowledge a revocation first.
 void LeaseApi::ConfirmLease(bool with_keys, const ReadOrigin& origin,
                             etcdserverpb::LeaseTimeToLiveResponse response,
-                            Done<etcdserverpb::LeaseTimeToLiveResponse> done) {
-  RequestPath::Reading<etcdserverpb::LeaseTimeToLiveResponse> reading;
+                            Done<Large<etcdserverpb::LeaseTimeToLiveResponse>> done) {
+  RequestPath::Reading<Large<etcdserverpb::LeaseTimeToLiveResponse>> reading;
   const auto read =
-      [this, with_keys, encoded = origin.encoded_keys, response = std::move(response)](
-          const store::MayGoOn& may_go_on) -> StatusOr<etcdserverpb::LeaseTimeToLiveResponse> {
+      [this, response = std::move(response)](
+          const store::MayGoOn& may_go_on,
+          store::EncodedKeys* keys) -> StatusOr<etcdserverpb::LeaseTimeToLiveResponse> {
     etcdserverpb::LeaseTimeToLiveResponse confirmed = response;
     confirmed.mutable_header()->set_revision(parts_.store->revision());
     RAFTKV_ASSIGN_OR_RETURN(const std::optional<store::Lease> lease,
@@ -135,12 +136,8 @@ void LeaseApi::ConfirmLease(bool with_keys, const ReadOrigin& origin,
     if (!lease) {
       confirmed.set_grantedttl(0);
       confirmed.set_ttl(-1);
-    } else if (with_keys && IfSpilling(encoded) != nullptr) {
-      RAFTKV_RETURN_IF_ERROR(parts_.store->EncodeLeaseKeys(response.id(), may_go_on, encoded));
-    } else if (with_keys) {
-      RAFTKV_ASSIGN_OR_RETURN(std::vector<std::string> keys,
-                              parts_.store->LeaseKeys(response.id(), may_go_on));
-      for (std::string& key : keys) confirmed.add_keys(std::move(key));
+    } else if (keys != nullptr) {
+      RAFTKV_RETURN_IF_ERROR(parts_.store->EncodeLeaseKeys(response.id(), may_go_on, keys));
     }
     return confirmed;
   };
@@ -148,7 +145,7 @@ void LeaseApi::ConfirmLease(bool with_keys, const ReadOrigin& origin,
     reading.scan = read;  // a lease may have any number of keys
     reading.origin = origin;
   } else {
-    reading.read = [read] { return read(nullptr); };
+    reading.read = [read] { return read(nullptr, nullptr); };
     reading.origin.holder = origin.holder;
   }
   reading.done = std::move(done);
@@ -156,11 +153,11 @@ void LeaseApi::ConfirmLease(bool with_keys, const ReadOrigin& origin,
 }
 
 void LeaseApi::Leases(etcdserverpb::LeaseLeasesRequest /*request*/, const RequestContext& context,
-                      Done<etcdserverpb::LeaseLeasesResponse> done) {
-  RequestPath::Reading<etcdserverpb::LeaseLeasesResponse> reading;
+                      Done<Large<etcdserverpb::LeaseLeasesResponse>> done) {
+  RequestPath::Reading<Large<etcdserverpb::LeaseLeasesResponse>> reading;
   reading.origin = ReadOrigin::Of(context);
-  reading.scan =
-      [this](const store::MayGoOn& may_go_on) -> StatusOr<etcdserverpb::LeaseLeasesResponse> {
+  reading.scan = [this](const store::MayGoOn& may_go_on,
+                        store::EncodedKeys*) -> StatusOr<etcdserverpb::LeaseLeasesResponse> {
     etcdserverpb::LeaseLeasesResponse response;
     response.mutable_header()->set_revision(parts_.store->revision());
     std::optional<int64_t> after;
@@ -184,19 +181,20 @@ void LeaseApi::Leases(etcdserverpb::LeaseLeasesRequest /*request*/, const Reques
 
 void LeaseApi::KeepAlive(StreamCall* call) {
   RenewalStream::Hooks hooks;
-  hooks.renew = [this, shared = std::make_shared<const RequestContext>(call->context),
+  hooks.renew = [this, spec = call->spec,
+                 shared = std::make_shared<const RequestContext>(call->context),
                  counts = parts_.recorder->CountsOf(SenderOf(call->context))](
                     int64_t id, LeaseLoop::Done done) {
     const RequestContext& context = *shared;
     ++counts->calls;
-    Renew(context, id,
+    Renew(*spec, context, id,
           [this, shared, id, done = std::move(done)](const StatusOr<LeaseStanding>& standing) {
             if (standing.ok()) parts_.recorder->NoteLeaseUser(id, SenderOf(*shared));
             done(standing);
           });
     // The stream may be newer than the verdict, or the lease thread may have got stuck since.
     const Health health = parts_.path->health();
-    if (health.is_stuck() || (health.misses_changes() && context.is_go_client))
+    if (health.is_stuck() || (health.misses_changes() && context.library.is_go))
       EndUnservableStreams();
   };
   hooks.header = [this] {
@@ -222,19 +220,20 @@ void LeaseApi::KeepAlive(StreamCall* call) {
   if (!status.ok()) stream->End(status);
 }
 
-void LeaseApi::Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done) {
+void LeaseApi::Renew(const CallSpec& spec, const RequestContext& context, int64_t id,
+                     LeaseLoop::Done done) {
   // Without a permission check, a renewal reads no keys, so it need not wait for the log's replay.
   if (parts_.gate->auth_is_off()) {
     parts_.leases->Renew(id, std::move(done));
     return;
   }
   const auto own = std::make_shared<RequestContext>(context);
-  const auto refuse = [this, own, id, done](const Status& status) {
-    parts_.gate->Audit({"/etcdserverpb.Lease/LeaseKeepAlive"}, *own, std::to_string(id), status);
+  const auto refuse = [this, &spec, own, id, done](const Status& status) {
+    parts_.gate->Audit(spec, *own, std::to_string(id), status);
     done(status);
   };
   const auto request = std::make_shared<const etcdserverpb::LeaseKeepAliveRequest>();
-  parts_.gate->Admit(own.get(), request, [=, this](const Status& admitted) {
+  parts_.gate->Admit(spec, own.get(), request, [=, this](const Status& admitted) {
     if (!admitted.ok()) {
       refuse(admitted);
       return;
@@ -268,7 +267,7 @@ void LeaseApi::EndStreams(Which which, const Status& status) {
 }
 
 void LeaseApi::LookForLeader() {
-  if (!leader_loss_.Tick(parts_.raft_loop->has_leader(), parts_.raft_loop->status().leader_changes))
+  if (!leader_loss_.Tick(parts_.raft_loop->has_leader(), parts_.raft_loop->leader_changes()))
     return;
   EndStreams([](const auto& stream) { return stream->requires_leader(); }, ErrNoLeader());
 }

@@ -44,11 +44,10 @@ class LeaseApi {
     const Gate* gate = nullptr;
     const Alarms* alarms = nullptr;
     store::KvStore* store = nullptr;
-    RaftLoop* raft_loop = nullptr;
+    RaftAccess* raft_loop = nullptr;
     LeaseLoop* leases = nullptr;
     WorkerPool* readers = nullptr;
     ActivityRecorder* recorder = nullptr;
-    const MemoryBudget* memory = StandaloneBudget();
   };
   // Keeps the parts, which must outlive this object. The TTL that can be granted is at least one
   // and a half election timeouts, so that an election does not end leases that are renewed in time.
@@ -59,9 +58,9 @@ class LeaseApi {
   void Revoke(etcdserverpb::LeaseRevokeRequest request, const RequestContext& context,
               Done<etcdserverpb::LeaseRevokeResponse> done);
   void TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request, const RequestContext& context,
-                  Done<etcdserverpb::LeaseTimeToLiveResponse> done);
+                  Done<Large<etcdserverpb::LeaseTimeToLiveResponse>> done);
   void Leases(etcdserverpb::LeaseLeasesRequest request, const RequestContext& context,
-              Done<etcdserverpb::LeaseLeasesResponse> done);
+              Done<Large<etcdserverpb::LeaseLeasesResponse>> done);
   void KeepAlive(StreamCall* call);
 
   // Ends the renewal streams that want a leader when there has been none for long. Call it once in
@@ -77,9 +76,9 @@ class LeaseApi {
                    int tries, Done<etcdserverpb::LeaseGrantResponse> done);
   void ConfirmLease(bool with_keys, const ReadOrigin& origin,
                     etcdserverpb::LeaseTimeToLiveResponse response,
-                    Done<etcdserverpb::LeaseTimeToLiveResponse> done);
+                    Done<Large<etcdserverpb::LeaseTimeToLiveResponse>> done);
   // Renews a lease for the caller in `context`, who must be allowed to write all of its keys.
-  void Renew(const RequestContext& context, int64_t id, LeaseLoop::Done done);
+  void Renew(const CallSpec& spec, const RequestContext& context, int64_t id, LeaseLoop::Done done);
   // Ends the streams for which `which` is true.
   Status CheckRenewalsWork() const;
   template <typename Which>

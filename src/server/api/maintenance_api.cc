@@ -5,7 +5,7 @@
 
 #include "common/etcd_errors.h"
 #include "common/events/events.h"
-#include "server/api/field_checks.h"
+#include "server/admission/field_checks.h"
 #include "server/config/etcd_version.h"
 #include "store/engine/state_size.h"
 
@@ -78,7 +78,7 @@ etcdserverpb::StatusResponse MaintenanceApi::NodeStatus(int client_minor) const 
 void MaintenanceApi::Status(etcdserverpb::StatusRequest /*request*/, const RequestContext& context,
                             Done<etcdserverpb::StatusResponse> done) {
   // It looks at the files on disk.
-  StatusThreads()->Post([this, minor = context.client_minor, done = std::move(done)] {
+  StatusThreads()->Post([this, minor = context.library.etcd_minor, done = std::move(done)] {
     done(raftkv::Status::Ok(), NodeStatus(minor));
   });
 }

@@ -10,6 +10,7 @@
 #include "server/api/alarms.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
+#include "server/loop/raft_loop.h"
 #include "server/snapshot/backup_transfers.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"

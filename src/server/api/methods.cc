@@ -4,22 +4,10 @@
 #include <string>
 
 #include "common/etcd_errors.h"
+#include "server/api/request_rules.h"
 #include "store/mvcc/encoded_keys.h"
 
 namespace raftkv::server {
-namespace {
-
-// `size` is what ByteSizeLong has just returned.
-EncodedMessage EncodeMeasured(const google::protobuf::Message& message, size_t size) {
-  constexpr size_t kSharedMin = 8 << 10;
-  if (size > INT32_MAX) return {};  // protobuf's limit; those on answers are lower
-  std::string bytes(size, '\0');
-  (void)message.SerializeWithCachedSizesToArray(reinterpret_cast<uint8_t*>(bytes.data()));
-  if (size < kSharedMin) return {std::move(bytes), {}};
-  return {"", {std::make_shared<const std::string>(std::move(bytes))}};
-}
-
-}  // namespace
 
 void StreamCall::Finish(const Status& status) {
   const Status told = memory.is_refused() ? ErrTooManyRequests() : status;
@@ -27,44 +15,60 @@ void StreamCall::Finish(const Status& status) {
   OnFinish(told);
 }
 
-void ServerCall::Finish(const Status& status, google::protobuf::Message* response) {
+StatusOr<bool> ServerCall::Arrive(const Method& method, TaskLoop* loop, std::string_view request,
+                                  std::optional<std::chrono::nanoseconds> timeout) {
+  if (KeepsOrder(method.kind)) context.write_place = context.client->QueueWrite(*loop);
+  const auto parse = [request](google::protobuf::Message* parsed) {
+    return parsed->ParseFromArray(request.data(), static_cast<int>(request.size()));
+  };
+  const Pace pace = method.MayBeLimited() ? method.PaceOf(request.size(), parse) : Pace::kExempt;
+  if (pace == Pace::kExempt)
+    return context.write_place != nullptr && context.write_place->waiting_since().has_value();
+  pacer_ = std::make_unique<CallPacer>(method.admission, loop, LimitedClient(*method.admission));
+  const Status admitted = pacer_->Admit(request.size(), /*is_stream=*/false, pace, timeout);
+  if (admitted.ok()) return true;
+  context.EndWrite();
+  return admitted;
+}
+
+void ServerCall::AwaitTurn(TaskLoop* loop, std::function<void()> serve) {
+  const auto await_earlier_writes = [this, loop, serve = std::move(serve)] {
+    if (context.write_place == nullptr || !context.write_place->Defer(loop, serve)) serve();
+  };
+  if (pacer_ == nullptr || !pacer_->Defer(await_earlier_writes)) await_earlier_writes();
+}
+
+void ServerCall::Finish(const Status& status, AnyResponse response) {
   if (status.ok()) {
     context.EndWrite();
   } else {
     context.EndFailedWrite(timer.start());
   }
   memory.ReleaseRequest();
-  if (memory.is_refused()) return RecordAndFinish(ErrTooManyRequests(), nullptr);
-  RecordAndFinish(status, response);
+  RecordAndFinish(memory.is_refused() ? ErrTooManyRequests() : status, &response);
 }
 
-void ServerCall::RecordAndFinish(const Status& status, google::protobuf::Message* response) {
+void ServerCall::RecordAndFinish(const Status& status, AnyResponse* response) {
   const auto now = timer.End(status);
-  const google::protobuf::Message* const answer = status.ok() ? response : nullptr;
-  if (answer != nullptr) response_bytes_ = answer->ByteSizeLong();
+  const google::protobuf::Message* const fields = status.ok() ? response->fields() : nullptr;
+  const size_t bytes = fields != nullptr ? response->Measure() : 0;
+  ActivityRecorder::Sender sender = SenderOf(context);
+  if (charges_vain_deletion != nullptr && (fields == nullptr || !HasDeleted(*fields))) {
+    charges_vain_deletion->ChargeVainDeletion(context.client->OwnerFor(sender.user),
+                                              trace.request_bytes() + bytes, now);
+  }
   if (ActivityRecorder* const recorder = trace.recorder()) {
-    const bool has_keys_apart = answer != nullptr && context.encoded_keys != nullptr;
-    ActivityRecorder::Sender sender = SenderOf(context);
     sender.has_left = context.client_left != nullptr && *context.client_left;
-    recorder->Record(&trace, sender, status, answer,
-                     response_bytes_ + (has_keys_apart ? context.encoded_keys->bytes() : 0), now);
+    recorder->Record(&trace, sender, status, fields, bytes, now);
   }
   OnFinish(status, response);
 }
 
-EncodedMessage ServerCall::EncodeAnswer(const google::protobuf::Message& response) const {
-  return EncodeMeasured(response, response_bytes_);
-}
-
-EncodedMessage Encode(const google::protobuf::Message& message) {
-  return EncodeMeasured(message, message.ByteSizeLong());
-}
-
-Admission AdmissionOf(const Method& method, MemoryBudget* budget, int txn_ops_max) {
-  Admission admission =
-      AdmissionOf(method.path, method.serve_stream != nullptr, budget, txn_ops_max);
-  if (method.is_probe) admission.rank = MemoryBudget::kProbe;
-  return admission;
+Pace Method::PaceOf(size_t bytes,
+                    const std::function<bool(google::protobuf::Message*)>& parse) const {
+  if (serve == nullptr || bytes > kPacedRequestBytesMax) return Pace::kUsual;
+  const std::unique_ptr<google::protobuf::Message> request(rules->make_request());
+  return parse(request.get()) ? server::PaceOf(*request) : Pace::kUsual;
 }
 
 const Method* FindMethod(const Methods& methods, std::string_view path) {

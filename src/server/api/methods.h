@@ -15,22 +15,43 @@
 #include <google/protobuf/message.h>
 
 #include "common/encoded_message.h"
+#include "common/etcd_errors.h"
 #include "common/status.h"
 #include "server/activity/activity_recorder.h"
-#include "server/api/admission/call_memory.h"
-#include "server/api/gate_notes.h"
+#include "server/admission/call_memory.h"
+#include "server/admission/call_pacer.h"
+#include "server/api/calls/call_spec.h"
 #include "server/api/request_context.h"
+#include "server/api/response.h"
 #include "server/metrics/call_metrics.h"
 
 namespace raftkv::server {
 
-class RateLimiter;
 class RecentLogins;
+struct Method;
+
+// Holds what the gate (gate.h) must remember about a call until it is answered.
+struct GateNotes {
+  // Says how the first check admitted the call.
+  enum class FirstCheck {
+    kFull,         // the gate has read the credentials, and compared the request with the rights
+    kCachedLogin,  // the front end's cache had the rights of the call's token
+    kAuthIsOff,    // nothing was checked, and the credentials were not read
+  };
+
+  const CallSpec* spec = nullptr;
+  bool is_read = false;  // no command is proposed, so nothing checks the call when it is applied
+  FirstCheck first_check = FirstCheck::kFull;
+  uint64_t auth_stamp = 0;  // KvStore::auth_stamp() from before that check
+  // Only a full check fills in these two.
+  std::unique_ptr<google::protobuf::Message> request;  // a read's copy, for the second check
+  std::string keys;                                    // for the audit log
+};
 
 // Carries one call of a method. The front end creates it, and Finish ends it.
 class ServerCall {
  public:
-  explicit ServerCall(const Admission& admission = {}) : memory(admission) {}
+  explicit ServerCall(const CallCost& cost = {}) : memory(cost) {}
   virtual ~ServerCall() = default;
 
   // Fills in context.credentials. Called at most once, and only if they are needed, because reading
@@ -54,10 +75,9 @@ class ServerCall {
   // Sends one message of a stream of answers, and blocks until it has left. Returns false when the
   // client is gone. Only for methods that stream.
   virtual bool Write(const google::protobuf::Message& response) = 0;
-  // Sends the answer and ends the call, which must not be used afterwards. May be called on any
-  // thread. `response` may be emptied; it means something only for an OK status of a method that
-  // does not stream.
-  void Finish(const Status& status, google::protobuf::Message* response);
+  // Sends the response and ends the call, which must not be used afterwards. May be called on any
+  // thread. `response` means something only for an OK status of a method that does not stream.
+  void Finish(const Status& status, AnyResponse response);
 
   RequestContext context;
   CallTimer timer;
@@ -66,25 +86,33 @@ class ServerCall {
   // If this has refused the request, Finish sends "too many requests" in place of its status.
   CallMemory memory;
 
+  // Is set if the call has Pace::kDeletion while there are rate limits.
+  Admission* charges_vain_deletion = nullptr;
+
  protected:
-  // Encodes the response that OnFinish has got, and not changed, without measuring it again.
-  EncodedMessage EncodeAnswer(const google::protobuf::Message& response) const;
+  // A front end that serves calls on a loop asks for their turn with these two.
+  //
+  // Arrive takes the call's place among its connection's writes, and counts it against its client's rate.
+  // It returns whether the call may have to wait, or why it is refused. Only then must AwaitTurn follow,
+  // which runs `serve` at once or later. Destroy such a call on the loop's thread.
+  StatusOr<bool> Arrive(const Method& method, TaskLoop* loop, std::string_view request,
+                        std::optional<std::chrono::nanoseconds> timeout);
+  void AwaitTurn(TaskLoop* loop, std::function<void()> serve);
+  // Returns whose rate limits apply.
+  virtual rpc::ConnectionOwner LimitedClient(const Admission& admission) const {
+    return admission.ClientOf(context.credentials);
+  }
+  std::unique_ptr<CallPacer> pacer_;  // null unless there are rate limits
 
  private:
   // Does the front end's part of Finish.
-  virtual void OnFinish(const Status& status, google::protobuf::Message* response) = 0;
-
-  void RecordAndFinish(const Status& status, google::protobuf::Message* response);
-
-  size_t response_bytes_ = 0;
+  virtual void OnFinish(const Status& status, AnyResponse* response) = 0;
+  void RecordAndFinish(const Status& status, AnyResponse* response);
 };
 
 inline ActivityRecorder::Sender SenderOf(const RequestContext& context) {
   return {context.client.get(), context.caller ? context.caller->user : std::string_view()};
 }
-
-// Encodes a message. A large one is not copied again when it is sent.
-EncodedMessage Encode(const google::protobuf::Message& message);
 
 // Carries one call of a method that streams in both directions, or that must learn when its client
 // goes away. The front end creates the call, and destroys it after Handler::OnDone.
@@ -110,7 +138,7 @@ class StreamCall {
     virtual void OnDone() = 0;
   };
 
-  explicit StreamCall(const Admission& admission = {}) : memory(admission) {}
+  explicit StreamCall(const CallCost& cost = {}) : memory(cost) {}
   virtual ~StreamCall() = default;
 
   // Sets the handler that receives the events. Call it first, unless the call is finished at once.
@@ -124,39 +152,28 @@ class StreamCall {
 
   RequestContext context;
   CallTimer timer;
-  CallMemory memory;  // as in ServerCall
-  std::string user;   // who has opened it; unlike `context`, only the front end's thread uses it
+  CallMemory memory;               // as in ServerCall
+  const CallSpec* spec = nullptr;  // the method sets it
+  std::string user;  // who has opened it; unlike `context`, only the front end's thread uses it
 
  private:
   // Does the front end's part of Finish.
   virtual void OnFinish(const Status& status) = 0;
 };
 
-// The paths of a method in the JSON gateway, after /v3/: "kv/put".
-using GatewayPaths = std::vector<std::string_view>;
-
-struct Method {
-  std::string_view path;  // as gRPC names it: "/etcdserverpb.KV/Put"
-  // Whether the method changes something. If so, its context needs `session` and `forwarded`.
-  bool changes = false;
-  bool is_frequent = false;  // many clients call it at the same time
-  bool streams = false;      // the method answers with any number of messages
+struct Method : CallSpec {
+  bool streams = false;  // the method answers with any number of messages
   // Serves a call, without blocking. Thread-safe. Each method has exactly one of these two
   // functions.
   std::function<void(ServerCall*)> serve = nullptr;
   std::function<void(StreamCall*)> serve_stream = nullptr;
-  Admission admission = {};
-  // Health checks or `raftkvctl doctor` need the method, so it is admitted when memory is short.
-  bool is_probe = false;
-  bool is_relayed = false;  // other members may call it for a user, at the peer port
-  // The front ends give each call a place among the writes of its connection (write_order.h).
-  bool keeps_order = false;
-  GatewayPaths gateway_paths = {};
-  RateLimiter* limiter = nullptr;  // null: no limit on a client's rate applies to the method
-};
+  CallCost cost = {};
+  Admission* admission = nullptr;  // null: no limit on a client's rate applies to the method
 
-Admission AdmissionOf(const Method& method, MemoryBudget* budget,
-                      int txn_ops_max = store::kTxnOpsMax);
+  bool MayBeLimited() const { return admission != nullptr && admission->limits_rates(); }
+  // Returns the pace of a request of this size, which `parse` decodes if that is needed.
+  Pace PaceOf(size_t bytes, const std::function<bool(google::protobuf::Message*)>& parse) const;
+};
 
 using Methods = std::vector<Method>;
 
@@ -164,38 +181,41 @@ using Methods = std::vector<Method>;
 const Method* FindMethod(const Methods& methods, std::string_view path);
 
 // Calls a method within this process, with a request that is already decoded. `done` gets the
-// answer, once, on one of the method's threads, and must not block. The path must be in the table.
-// `Request` and `Response` must be the method's types.
-//
-// `done` gets the whole response, even if `context` is that of a call whose front end takes the keys
-// apart from it. A caller that wants them encoded apart passes `keys`, and must read them there.
-template <typename Response, typename Request>
+// result, once, on one of the method's threads, and must not block. The path must be in the table.
+// `Request` must be the method's type, and `Result` its response, or Large of that.
+template <typename Result, typename Request>
 void Call(const Methods& methods, std::string_view path, Request request, RequestContext context,
-          Done<Response> done, store::EncodedKeys* keys = nullptr) {
+          Done<Result> done) {
   class LocalCall final : public ServerCall {
    public:
-    LocalCall(Request request, Done<Response> done)
+    LocalCall(Request request, Done<Result> done)
         : request_(std::move(request)), done_(std::move(done)) {}
+
     bool Read(google::protobuf::Message* request) override {
       static_cast<Request*>(request)->Swap(&request_);
       return true;
     }
     bool Write(const google::protobuf::Message&) override { return false; }
-    void OnFinish(const Status& status, google::protobuf::Message* response) override {
-      Response answer;
-      if (status.ok()) answer.Swap(static_cast<Response*>(response));
-      done_(status, std::move(answer));
-      delete this;
+    void OnFinish(const Status& status, AnyResponse* response) override {
+      const std::unique_ptr<LocalCall> self(this);
+      if (!status.ok()) return done_(status, {});
+      auto& fields = *static_cast<FieldsOf<Result>*>(response->fields());
+      if constexpr (ResultTraits<Result>::kIsLarge) {
+        done_(status, {std::move(fields), response->TakeBulk()});
+      } else {
+        Status merged = response->MergeKeys();
+        // Keys that can't be read back from their file say nothing about the outcome.
+        if (!merged.ok() && !gate_notes.is_read) merged = OutcomeUnknown(merged);
+        done_(std::move(merged), std::move(fields));
+      }
     }
 
    private:
     Request request_;
-    const Done<Response> done_;
+    const Done<Result> done_;
   };
   auto* call = new LocalCall(std::move(request), std::move(done));  // deletes itself in Finish
   call->context = std::move(context);
-  call->context.encoded_keys = keys;
-  call->context.unsent_answer = nullptr;
   FindMethod(methods, path)->serve(call);
 }
 

@@ -35,9 +35,6 @@ void AddToReport(const prometheus::MetricFamily& family, raftkvpb::ReportRespons
       if (std::ranges::any_of(series.label, is_kv)) {
         AddSamples(series.histogram, report->mutable_requests());
       }
-    } else if (family.name == "raftkv_memory_refusals_total") {
-      // A report has no labels, and `doctor` needs only the sum.
-      (*report->mutable_metrics())[family.name] += series.counter.value;
     } else if (series.label.empty() && family.type != prometheus::MetricType::Histogram) {
       const bool is_gauge = family.type == prometheus::MetricType::Gauge;
       (*report->mutable_metrics())[family.name] =
@@ -167,14 +164,15 @@ void MonitorApi::Log(raftkvpb::LogRequest /*request*/, const RequestContext& /*c
 }
 
 void MonitorApi::Growth(raftkvpb::GrowthRequest /*request*/, const RequestContext& context,
-                        Done<raftkvpb::GrowthResponse> done) {
-  const auto scan = [this](const store::MayGoOn& may_go_on) -> StatusOr<raftkvpb::GrowthResponse> {
+                        Done<Large<raftkvpb::GrowthResponse>> done) {
+  const auto scan = [this](const store::MayGoOn& may_go_on,
+                           store::EncodedKeys*) -> StatusOr<raftkvpb::GrowthResponse> {
     const store::ClusterClock clock = parts_.raft_loop->status().clock;
     if (!clock.known()) return raftkvpb::GrowthResponse();
     return MeasureGrowth(parts_.engine, *parts_.store, clock.Read(std::chrono::steady_clock::now()),
                          may_go_on);
   };
-  parts_.path->Read<raftkvpb::GrowthResponse>(
+  parts_.path->Read<Large<raftkvpb::GrowthResponse>>(
       /*serializable=*/true,
       {.scan = scan, .origin = ReadOrigin::Of(context), .done = std::move(done)});
 }

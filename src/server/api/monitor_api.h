@@ -15,6 +15,7 @@
 #include "server/api/maintenance_api.h"
 #include "server/api/monitor/member_survey.h"
 #include "server/api/request_path.h"
+#include "server/loop/raft_loop.h"
 
 namespace raftkv::server {
 
@@ -52,7 +53,7 @@ class MonitorApi {
   void Log(raftkvpb::LogRequest request, const RequestContext& context,
            Done<raftkvpb::LogResponse> done);
   void Growth(raftkvpb::GrowthRequest request, const RequestContext& context,
-              Done<raftkvpb::GrowthResponse> done);
+              Done<Large<raftkvpb::GrowthResponse>> done);
 
   // Returns a report with only the time and the metrics. May wait for the disk.
   raftkvpb::ReportResponse OwnFigures() const;

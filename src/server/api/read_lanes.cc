@@ -35,16 +35,17 @@ void ReadLanes::Prepare(store::EncodedKeys* encoded) const {
 }
 
 // Answers that clients read slowly would otherwise fill the memory, and stop everybody's scans.
-void ReadLanes::SpillIfCrowded(const ReadOrigin& origin) const {
-  if (IfSpilling(origin.encoded_keys) == nullptr) return;
+void ReadLanes::SpillIfCrowded(const Job& job) const {
+  if (job.keys == nullptr || spill_ == nullptr) return;
   const std::lock_guard lock(mutex_);
   if (!scheduler_.is_crowded()) return;
   // The files are scarce too. The last ones are for answers that are too large for the memory.
-  const int eighths = scheduler_.MayBorrowSlice(origin.holder) ? 7 : 5;
-  if (spill_->files() < SpillSpace::kFilesMax / 8 * eighths) origin.encoded_keys->SpillAtOnce();
+  const int eighths = scheduler_.MayBorrowSlice(job.origin.holder) ? 7 : 5;
+  if (spill_->files() < SpillSpace::kFilesMax / 8 * eighths) job.keys->SpillAtOnce();
 }
 
-void ReadLanes::CountRefusal() {
+void ReadLanes::CountTooLarge(Holder holder) {
+  memory_->refusals().Note(Limit::kResponseMemory, holder.client);
   const std::lock_guard lock(mutex_);
   ++too_large_;
   last_too_large_s_ = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
@@ -61,6 +62,21 @@ void ReadLanes::Run(Job job) {
   tries_->Post([this] { Try(TakeNextTry()); });
 }
 
+void ReadLanes::Run(const ReadOrigin& origin, bool is_large,
+                    std::function<Status(const store::MayGoOn&)> work,
+                    std::function<void(const Status&)> done) {
+  const auto result = std::make_shared<Status>();
+  Run({.origin = origin,
+       .is_large = is_large,
+       .read = [result, work = std::move(work)](const store::MayGoOn& may_go_on) -> size_t {
+         *result = work(may_go_on);
+         return 0;
+       },
+       .done = [result, done = std::move(done)](
+                   const Status& status,
+                   const auto& /*memory*/) { done(status.ok() ? *result : status); }});
+}
+
 // --- Tries ------------------------------------------------------------------------------------
 
 ReadLanes::Job ReadLanes::TakeNextTry() {
@@ -69,19 +85,18 @@ ReadLanes::Job ReadLanes::TakeNextTry() {
 }
 
 void ReadLanes::Try(Job job) {
-  if (const Status wanted = CheckWanted(job); !wanted.ok()) return job.done(wanted);
+  if (const Status wanted = CheckWanted(job); !wanted.ok()) return job.done(wanted, nullptr);
   EnterPhase(job.origin.trace, Phase::kRead);
-  job.read([&job](const store::ScanWork& work) {
+  job.read([this, &job](const store::ScanWork& work) {
     // The keys themselves may be long, and only `kept` counts them.
     constexpr size_t kSmallKeptMax = 4 * kSmallBytesMax;
-    if (work.keys > Threshold(kSmallKeysMax, 2) || work.bytes > kSmallBytesMax ||
-        work.kept > kSmallKeptMax) {
+    if (work.keys > limits_.try_keys || work.bytes > kSmallBytesMax || work.kept > kSmallKeptMax) {
       job.is_large = true;
     }
     return !job.is_large;
   });
   if (job.is_large) return AddScan(std::move(job));
-  job.done(Status::Ok());
+  job.done(Status::Ok(), nullptr);
 }
 
 // --- Scans ------------------------------------------------------------------------------------
@@ -97,8 +112,9 @@ void ReadLanes::AddScan(Job job) {
     GiveTurns();
     return;
   }
+  if (wanted.ok()) memory_->refusals().Note(Limit::kScans, scheduler_.Culprit());
   lock.unlock();
-  job.done(id.status());
+  job.done(id.status(), nullptr);
 }
 
 void ReadLanes::CancelUnwanted() {
@@ -111,7 +127,8 @@ void ReadLanes::CancelUnwanted() {
       continue;
     }
     // `done` may start another read, so it must not run under the mutex.
-    tries_->Post([status = CheckWanted(job), done = std::move(job.done)] { done(status); });
+    tries_->Post(
+        [status = CheckWanted(job), done = std::move(job.done)] { done(status, nullptr); });
     it = scans_.erase(it);
   }
 }
@@ -158,7 +175,7 @@ void ReadLanes::Work(ScanId id, Scan* scan) {
 size_t ReadLanes::MemoryOf(const Job& job, const store::ScanWork& work) const {
   constexpr size_t kCopiesForGrpc = 2;
   constexpr size_t kCopiesForJson = 5;
-  const store::EncodedKeys* const encoded = job.origin.encoded_keys;
+  const store::EncodedKeys* const encoded = job.keys;
   if (encoded != nullptr && encoded->memory_bytes() > 0) return encoded->memory_bytes();
   return work.kept * (job.origin.is_grpc ? kCopiesForGrpc : kCopiesForJson);
 }
@@ -171,26 +188,27 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
   bool has_place = true;
   bool has_begun = false;
   const auto may_go_on = [&](const store::ScanWork& work) {
-    if (!std::exchange(has_begun, true)) SpillIfCrowded(job.origin);
+    if (!std::exchange(has_begun, true)) SpillIfCrowded(job);
     if (has_place && wanted.ok() && meter.EndsSlice(work)) {
-      SpillIfCrowded(job.origin);
+      SpillIfCrowded(job);
       const size_t bytes = MemoryOf(job, work);
       // An answer that can't go to a file, as on a full disk, may borrow memory that is free.
-      const bool may_borrow =
-          job.origin.encoded_keys == nullptr || !job.origin.encoded_keys->has_spilled();
+      const bool may_borrow = job.keys == nullptr || !job.keys->has_spilled();
       const bool fits =
           bytes <= FitScansTo(*memory_, limits_).answer_bytes_max ||
           (may_borrow && bytes - std::min<size_t>(bytes, work.kept) < memory_->SpareBytes());
       EnterPhase(job.origin.trace, Phase::kQueue);
       if (fits) has_place = Pause(self, id, bytes);
+      WorkerPool::BetweenSteps();
       if (has_place) EnterPhase(job.origin.trace, Phase::kRead);
       wanted = fits ? CheckWanted(job) : ErrBeyondMemory(memory_->limit_bytes());
       if (self->has_given_up) wanted = ErrTooManyRequests();
       if (!fits) {
-        CountRefusal();
+        CountTooLarge(job.origin.holder);
       } else if (self->has_given_up) {
         const std::lock_guard counting(mutex_);
-        ++too_large_;  // it counts as refused, but doctor must not blame its size
+        ++too_large_;
+        memory_->refusals().Note(Limit::kScans, memory_->Culprit(scheduler_.Culprit()));
       }
     }
     return has_place && wanted.ok();
@@ -206,9 +224,8 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
   std::shared_ptr<UnsentAnswer> token =
       CountAnswer(id, ended.origin.holder, wanted.ok() ? answer_bytes : 0);
   lock.unlock();
-  if (ended.origin.unsent_answer != nullptr) ended.origin.unsent_answer->swap(token);
   // This encodes the answer, which is large work too. So it is part of the last slice.
-  ended.done(wanted);
+  ended.done(wanted, std::move(token));
   return true;
 }
 
@@ -299,7 +316,7 @@ void ReadLanes::Stop() {
     GiveTurns();
     if (waiting.empty()) scan_ended_.wait(lock);
     lock.unlock();
-    for (const Job& job : waiting) job.done(ErrStopped());
+    for (const Job& job : waiting) job.done(ErrStopped(), nullptr);
     lock.lock();
   }
   lock.unlock();

@@ -28,6 +28,7 @@
 #include "common/worker_pool.h"
 #include "server/activity/call_trace.h"
 #include "server/api/request_context.h"
+#include "server/api/response.h"
 #include "server/scan/scan_memory.h"
 #include "server/scan/scan_scheduler.h"
 #include "store/mvcc/encoded_keys.h"
@@ -38,47 +39,39 @@ namespace raftkv::server {
 struct ReadOrigin {
   Holder holder;
   const std::atomic<bool>* client_left = nullptr;
-  std::shared_ptr<UnsentAnswer>* unsent_answer = nullptr;
   bool continues_scan = false;
-  store::EncodedKeys* encoded_keys = nullptr;
   CallTrace* trace = nullptr;
   bool is_grpc = false;
 
   static ReadOrigin Of(const RequestContext& context) {
-    return {context.holder(),       context.client_left,  context.unsent_answer,
-            context.continues_scan, context.encoded_keys, context.trace,
-            context.is_grpc};
+    return {context.holder(), context.client_left, context.paging.continues, context.trace,
+            context.library.is_grpc};
   }
   bool has_left() const {
     return client_left != nullptr && client_left->load(std::memory_order_relaxed);
   }
 };
 
-// Returns `keys` if they may go to a file, or else null. Only a Range in key order gains anything
-// from being encoded without that. Call it within Job::read.
-inline store::EncodedKeys* IfSpilling(store::EncodedKeys* keys) {
-  return keys != nullptr && keys->may_spill() ? keys : nullptr;
-}
-
 // Thread-safe. Only Stop blocks.
 class ReadLanes {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // The budget of a try.
-  static constexpr size_t kSmallKeysMax = 1024;
+  // The budget of a try, beside ScanLimits::try_keys.
   static constexpr size_t kSmallBytesMax = 128 << 10;
   // Scans count as stuck if none has ended a slice for this long.
   static constexpr std::chrono::seconds kStuckAfter{10};
 
   struct Job {
     ReadOrigin origin;
-    bool is_large = false;  // skips the try
+    bool is_large = false;               // skips the try
+    store::EncodedKeys* keys = nullptr;  // to which `read` adds; may be null
     // Reads, passing its argument on to the store, keeps the result, and returns the memory of the
     // answer in bytes. May be called several times, or never.
     std::function<size_t(const store::MayGoOn&)> read;
-    // Is called once: with OK if the last read ran to its end, or else with the reason why not.
-    std::function<void(const Status&)> done;
+    // Is called once: with OK if the last read ran to its end, or else with the reason why not. After a
+    // scan it also gets what counts that memory.
+    std::function<void(const Status&, std::shared_ptr<UnsentAnswer>)> done;
   };
 
   // `tries` must be stopped after Stop, and before this object is destroyed.
@@ -91,10 +84,16 @@ class ReadLanes {
   void SpillTo(SpillSpace* space) { spill_ = space; }
 
   void Run(Job job);
-  // Runs `read`, which takes a store::MayGoOn, and gives its result to `done`. The result is a Status,
-  // or a StatusOr of a message.
-  template <typename Read, typename Then>
-  void Run(const ReadOrigin& origin, bool is_large, Read read, Then done);
+  // Runs work that has no response, and gives its status to `done`.
+  void Run(const ReadOrigin& origin, bool is_large,
+           std::function<Status(const store::MayGoOn&)> work,
+           std::function<void(const Status&)> done);
+  // A read may add its keys to the second argument, in place of the response.
+  template <typename Response>
+  using Read = std::function<StatusOr<Response>(const store::MayGoOn&, store::EncodedKeys*)>;
+  template <typename Response>
+  void Run(const ReadOrigin& origin, bool is_large, Read<Response> read,
+           Done<Large<Response>> done);
 
   // Ends the scans whose clients have gone. Call it regularly, because while all scans wait for memory,
   // nothing else notices.
@@ -105,7 +104,6 @@ class ReadLanes {
   // Returns an error if scans are stuck, for example in the disk.
   Status CheckProgress(Clock::time_point now) const;
   ScanStats stats() const;
-  const MemoryBudget& memory() const { return *memory_; }
   SpillSpace* spill_space() const { return spill_; }  // may be null
 
   // Ends all reads, also later ones, with ErrStopped, and waits for the scans. Idempotent.
@@ -126,8 +124,8 @@ class ReadLanes {
 
   Status CheckWanted(const Job& job) const;
   void Prepare(store::EncodedKeys* encoded) const;
-  void SpillIfCrowded(const ReadOrigin& origin) const;
-  void CountRefusal();
+  void SpillIfCrowded(const Job& job) const;
+  void CountTooLarge(Holder holder);
   Job TakeNextTry();
   void Try(Job job);
   void AddScan(Job job);
@@ -162,27 +160,29 @@ class ReadLanes {
                       "scanner"};
 };
 
-template <typename Read, typename Then>
-void ReadLanes::Run(const ReadOrigin& origin, bool is_large, Read read, Then done) {
-  using Result = std::invoke_result_t<Read, const store::MayGoOn&>;
-  const auto result = std::make_shared<std::optional<Result>>();
-  Job job{.origin = origin, .is_large = is_large};
-  job.read = [this, result, encoded = origin.encoded_keys,
-              read = std::move(read)](const store::MayGoOn& may_go_on) -> size_t {
-    if (encoded != nullptr) Prepare(encoded);
-    const Result& made = result->emplace(read(may_go_on));
-    if constexpr (std::is_same_v<Result, Status>) {
-      return 0;
-    } else {
-      if (made.ok())
-        return made->ByteSizeLong() + (encoded != nullptr ? encoded->memory_bytes() : 0);
-      if (encoded != nullptr) encoded->Clear();
-      if (made.status().code() == Code::kResourceExhausted) CountRefusal();
-      return 0;
-    }
+template <typename Response>
+void ReadLanes::Run(const ReadOrigin& origin, bool is_large, Read<Response> read,
+                    Done<Large<Response>> done) {
+  struct Made {
+    std::optional<StatusOr<Response>> fields;
+    store::EncodedKeys keys;
   };
-  job.done = [result, done = std::move(done)](const Status& status) {
-    done(status.ok() ? std::move(**result) : Result(status));
+  const auto made = std::make_shared<Made>();
+  Job job{.origin = origin, .is_large = is_large, .keys = &made->keys};
+  job.read = [this, made, holder = origin.holder,
+              read = std::move(read)](const store::MayGoOn& may_go_on) -> size_t {
+    Prepare(&made->keys);
+    const StatusOr<Response>& fields = made->fields.emplace(read(may_go_on, &made->keys));
+    if (fields.ok()) return fields->ByteSizeLong() + made->keys.memory_bytes();
+    made->keys.Clear();
+    if (fields.status().code() == Code::kResourceExhausted) CountTooLarge(holder);
+    return 0;
+  };
+  job.done = [made, done = std::move(done)](const Status& status,
+                                            std::shared_ptr<UnsentAnswer> memory) {
+    if (!status.ok() || !made->fields->ok())
+      return done(status.ok() ? made->fields->status() : status, {});
+    done(status, {**std::move(made->fields), {{made, &made->keys}, std::move(memory)}});
   };
   Run(std::move(job));
 }

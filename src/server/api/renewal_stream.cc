@@ -2,6 +2,9 @@
 
 #include <utility>
 
+#include "common/errors/reason.h"
+#include "common/etcd_errors.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -92,14 +95,13 @@ void RenewalStream::OnRenewed(const Request& request, const StatusOr<LeaseStandi
   const uint64_t number = keeps_order_ ? request.number : renewed_;
   ++renewed_;
   if (is_cancelled_) return FinishIfAbandoned();
-  if (!standing.ok()) {
-    FinishOnce(standing.status());
-    return;
-  }
+  // An error that another member may not have is passed on at once, so that no lease ends meanwhile.
+  if (!standing.ok() && !IsRefusedByRights(standing.status())) return FinishOnce(standing.status());
   Answer& answer = answers_[number - first_];
   answer.response.mutable_header()->set_revision(request.revision);
   answer.response.set_id(request.id);
-  answer.response.set_ttl(standing->ttl_s);
+  if (standing.ok()) answer.response.set_ttl(standing->ttl_s);
+  answer.status = standing.status();
   answer.ready = true;
   WriteNext();
 }
@@ -114,6 +116,7 @@ void RenewalStream::OnWritten() {
 
 void RenewalStream::WriteNext() {
   if (writing_ || answers_.empty() || !answers_.front().ready) return;
+  if (!answers_.front().status.ok()) return FinishOnce(answers_.front().status);
   writing_ = true;
   call_->StartWrite(Encode(answers_.front().response));
   answers_.pop_front();

@@ -57,6 +57,7 @@ class RenewalStream final : public StreamCall::Handler,
   };
   struct Answer {
     etcdserverpb::LeaseKeepAliveResponse response;
+    Status status;  // an error ends the stream, after the earlier responses
     bool ready = false;
   };
 
@@ -76,9 +77,9 @@ class RenewalStream final : public StreamCall::Handler,
   const std::shared_ptr<Room> room_;
   const Hooks hooks_;
   const bool requires_leader_;
-  const bool is_go_client_ = call_->context.is_go_client;
+  const bool is_go_client_ = call_->context.library.is_go;
   // Of the programs that use gRPC for Go, only etcd's client sends its version.
-  const bool keeps_order_ = !is_go_client_ || call_->context.client_minor == 0;
+  const bool keeps_order_ = !is_go_client_ || call_->context.library.etcd_minor == 0;
   std::shared_ptr<RenewalStream> self_;  // until OnDone
 
   std::mutex mutex_;

@@ -7,31 +7,12 @@
 
 namespace raftkv::server {
 
-void ReleaseEachPieceWhenSent(const std::shared_ptr<UnsentAnswer>& token, EncodedMessage* message) {
-  for (SharedBytes& piece : message->rest)
-    piece = {piece.get(), [piece, token](const std::string*) { token->Release(piece->size()); }};
-  // What is left of the token stands for the memory that reading the deferred bytes takes.
-  if (message->deferred.empty()) return;
-  std::shared_ptr<const DeferredBytes>& last = message->deferred.back().bytes;
-  last = {last.get(), [last, token](const DeferredBytes*) {}};
-}
-
 void RequestContext::EndFailedWrite(std::chrono::steady_clock::time_point began) const {
   // This is below every timeout of a write. Any other failure that takes this long counts as one too.
   constexpr std::chrono::seconds kTimeoutMin{4};
   if (write_place == nullptr) return;
   if (std::chrono::steady_clock::now() - began >= kTimeoutMin) write_place->TimeOut();
   write_place->End();
-}
-
-RequestContext ContextOnBehalfOf(const RequestContext& stream) {
-  RequestContext context;
-  context.requires_leader = stream.requires_leader;
-  context.connection = stream.connection;
-  context.client = stream.client;
-  context.credentials = stream.credentials;
-  context.caller = stream.caller;
-  return context;
 }
 
 StatusOr<store::SessionRef> ReadSession(std::optional<std::string_view> client,

@@ -8,12 +8,13 @@
 namespace raftkv::server {
 
 RequestPath::RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
-                         RaftLoop* raft_loop, const rpc::EventLoop* event_loop, WorkerPool* readers,
-                         ReadLanes* lanes)
+                         Admission* admission, RaftAccess* raft, const rpc::EventLoop* event_loop,
+                         WorkerPool* readers, ReadLanes* lanes)
     : options_(options),
       alarms_(alarms),
       store_(store),
-      raft_loop_(raft_loop),
+      admission_(admission),
+      raft_(raft),
       event_loop_(event_loop),
       readers_(readers),
       lanes_(lanes),
@@ -22,7 +23,7 @@ RequestPath::RequestPath(const Options& options, const Alarms* alarms, const sto
 void RequestPath::FillHeader(etcdserverpb::ResponseHeader* header) const {
   header->set_cluster_id(options_.cluster.value());
   header->set_member_id(options_.self.value());
-  header->set_raft_term(raft_loop_->term().value());
+  header->set_raft_term(raft_->term().value());
 }
 
 void RequestPath::Barrier(ReadNeeds needs, std::function<void(Status)> done,
@@ -35,13 +36,12 @@ void RequestPath::Barrier(ReadNeeds needs, std::function<void(Status)> done,
       return;
     }
     const std::string body = RaiseAfterRestore(applied, static_cast<int64_t>(WallClockMs()));
-    raft_loop_->Write(store::EncodeCommand(store::CommandType::kRaiseRevision, NextRequestId(), {},
-                                           body, ToLog(OwnContext().caller)),
-                      [done](store::ApplyResult&& result) { done(std::move(result.status)); },
-                      {Claim::kOwn});
+    raft_->Write(store::EncodeCommand(store::CommandType::kRaiseRevision, NextRequestId(), {}, body,
+                                      ToLog(OwnContext().caller)),
+                 [done](store::ApplyResult&& result) { done(std::move(result.status)); },
+                 {Claim::kOwn});
   };
-  raft_loop_->ReadBarrier(std::move(raise_if_awaited), timeout, Claim::ForRead(needs, holder),
-                          needs);
+  raft_->ReadBarrier(std::move(raise_if_awaited), timeout, Claim::ForRead(needs, holder), needs);
 }
 
 Status RequestPath::CheckApplicable(store::CommandType type, std::string_view command) {
@@ -55,15 +55,27 @@ Status RequestPath::CheckApplicable(store::CommandType type, std::string_view co
   return InvalidArgument("raftkv: the request is malformed or nested too deeply");
 }
 
+Status RequestPath::Spill(size_t response_bytes, Holder holder,
+                          const std::function<void(store::EncodedKeys*)>& move_keys,
+                          int64_t revision, Bulk* bulk) const {
+  if (lanes_->spill_space() == nullptr || !admission_->MustSpill(response_bytes))
+    return Status::Ok();
+  bulk->keys = std::make_shared<store::EncodedKeys>();
+  bulk->keys->SpillTo(lanes_->spill_space(), /*memory_max=*/0);
+  move_keys(bulk->keys.get());
+  return admission_->MayKeep(bulk->keys->memory_bytes(), holder) ? Status::Ok()
+                                                                 : ErrAnswerTooLarge(revision);
+}
+
 Status RequestPath::CheckVoting() const {
-  return raft_loop_->serves_clients() ? Status::Ok() : ErrLearnerUnsupported();
+  return raft_->serves_clients() ? Status::Ok() : ErrLearnerUnsupported();
 }
 
 Status RequestPath::CheckLeader(const RequestContext& context) const {
-  if (!context.requires_leader || raft_loop_->awaits_first_leader()) return Status::Ok();
+  if (!context.requires_leader || raft_->awaits_first_leader()) return Status::Ok();
   // The call then gets its error from AwaitStart, which knows why the member holds back.
-  if (!raft_loop_->has_replayed()) return Status::Ok();
-  return raft_loop_->has_leader() ? Status::Ok() : ErrNoLeader();
+  if (!raft_->has_replayed()) return Status::Ok();
+  return raft_->has_leader() ? Status::Ok() : ErrNoLeader();
 }
 
 }  // namespace raftkv::server

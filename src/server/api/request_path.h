@@ -16,10 +16,11 @@
 #include "common/worker_pool.h"
 #include "rpc.pb.h"
 #include "rpc/event_loop.h"
+#include "server/admission/admission.h"
 #include "server/api/alarms.h"
 #include "server/api/read_lanes.h"
 #include "server/api/request_context.h"
-#include "server/loop/raft_loop.h"
+#include "server/loop/raft_access.h"
 #include "store/kv_store.h"
 #include "store/records/apply_result.h"
 #include "store/records/command.h"
@@ -39,8 +40,10 @@ class RequestPath {
   // applied to. Reads of one key run on the thread of `event_loop` (null: the client's own) if they
   // need not wait. Reads that may be large run in `lanes`, and all others on `readers`.
   RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
-              RaftLoop* raft_loop, const rpc::EventLoop* event_loop, WorkerPool* readers,
-              ReadLanes* lanes);
+              Admission* admission, RaftAccess* raft, const rpc::EventLoop* event_loop,
+              WorkerPool* readers, ReadLanes* lanes);
+
+  Admission* admission() const { return admission_; }
 
   // Sets all fields of `header` except the revision.
   void FillHeader(etcdserverpb::ResponseHeader* header) const;
@@ -48,43 +51,44 @@ class RequestPath {
   // Proposes a command for a client and answers with what applying it returned. Learners refuse.
   // The connection's next write goes on now. With `bounds` it waits until the call is finished,
   // because the caller may have to submit this write again.
-  template <typename Response, typename Request>
+  template <typename Result, typename Request>
   void Submit(store::CommandType type, const Request& request, const RequestContext& context,
-              Done<Response> done, std::span<const store::GrowthBound> bounds = {});
+              Done<Result> done, std::span<const store::GrowthBound> bounds = {});
 
   // Says how to carry out a read.
-  template <typename Response>
+  template <typename Result>
   struct Reading {
+    using Response = FieldsOf<Result>;
     std::function<StatusOr<Response>()> read;
     // Does what `read` does without waiting for anything, or returns nullopt. May be null.
     std::function<std::optional<StatusOr<Response>>()> read_at_once;
     // Takes the place of `read` if the read may be large. It is run by ReadLanes, with the next two.
-    std::function<StatusOr<Response>(const store::MayGoOn&)> scan;
+    // Only for a Large result.
+    ReadLanes::Read<Response> scan;
     ReadOrigin origin;
     bool is_large = false;
-    Done<Response> done;
+    Done<Result> done;
   };
   // Carries out a read: at once if `serializable`, else when this node has applied everything that
   // was committed when the request came.
-  template <typename Response>
-  void Read(bool serializable, Reading<Response> reading);
+  template <typename Result>
+  void Read(bool serializable, Reading<Result> reading);
 
   // Calls `done` with OK when this node has applied what it `needs` of the entries that were committed
   // before the call. In a cluster that was just restored, it first has the revision raised. `timeout`
-  // is as for RaftLoop::ReadBarrier.
+  // is as for RaftAccess::ReadBarrier.
   void Barrier(ReadNeeds needs, std::function<void(Status)> done,
                std::chrono::milliseconds timeout = {}, Holder holder = {});
 
-  Health health() const { return raft_loop_->health(); }
-  uint32_t feature_level() const { return raft_loop_->feature_level(); }
+  Health health() const { return raft_->health(); }
+  uint32_t feature_level() const { return raft_->feature_level(); }
   // Returns whether a call must wait with AwaitStart: for the replay of the log, or for the first
   // election if it requires a leader.
   bool IsStartingFor(const RequestContext& context) const {
-    return !raft_loop_->has_replayed() ||
-           (context.requires_leader && raft_loop_->awaits_first_leader());
+    return !raft_->has_replayed() || (context.requires_leader && raft_->awaits_first_leader());
   }
   void AwaitStart(const RequestContext& context, std::function<void(Status)> done) {
-    raft_loop_->AwaitStart(context.requires_leader, std::move(done), context.holder());
+    raft_->AwaitStart(context.requires_leader, std::move(done), context.holder());
   }
 
   // Returns the error for requests that only voters and standbys serve, or OK.
@@ -100,16 +104,21 @@ class RequestPath {
   }
   // Returns an error for a command that would stop every replica when it is applied.
   static Status CheckApplicable(store::CommandType type, std::string_view command);
+  // Moves the keys of a write's response to a file, if it is large.
+  Status Spill(size_t response_bytes, Holder holder,
+               const std::function<void(store::EncodedKeys*)>& move_keys, int64_t revision,
+               Bulk* bulk) const;
   uint64_t NextRequestId() { return next_request_id_.fetch_add(1, std::memory_order_relaxed); }
-  template <typename Response>
-  void ReadNow(std::shared_ptr<Reading<Response>> reading);
-  template <typename Response>
-  void Answer(const Reading<Response>& reading, StatusOr<Response> response) const;
+  template <typename Result>
+  void ReadNow(std::shared_ptr<Reading<Result>> reading);
+  template <typename Result>
+  void Answer(const Reading<Result>& reading, StatusOr<FieldsOf<Result>> response) const;
 
   const Options options_;
   const Alarms* const alarms_;
   const store::KvStore* const store_;
-  RaftLoop* const raft_loop_;
+  Admission* const admission_;
+  RaftAccess* const raft_;
   const rpc::EventLoop* const event_loop_;
   WorkerPool* const readers_;
   ReadLanes* const lanes_;
@@ -118,9 +127,9 @@ class RequestPath {
   std::atomic<uint64_t> next_request_id_;
 };
 
-template <typename Response, typename Request>
+template <typename Result, typename Request>
 void RequestPath::Submit(store::CommandType type, const Request& request,
-                         const RequestContext& context, Done<Response> done,
+                         const RequestContext& context, Done<Result> done,
                          std::span<const store::GrowthBound> bounds) {
   if (Status status = CheckVoting(); !status.ok()) {
     done(std::move(status), {});
@@ -140,7 +149,8 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
     return;
   }
   EnterPhase(context.trace, Phase::kCommit);
-  auto respond = [this, trace = context.trace,
+  const Holder holder = context.holder();
+  auto respond = [=, this, trace = context.trace,
                   done = std::move(done)](store::ApplyResult&& result) {
     if (trace != nullptr && result.committed_at != CallTrace::Clock::time_point())
       trace->Enter(Phase::kApply, result.committed_at);
@@ -148,7 +158,7 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
       done(std::move(result.status), {});
       return;
     }
-    auto* response = std::get_if<Response>(&result.response);
+    auto* response = std::get_if<FieldsOf<Result>>(&result.response);
     if (response == nullptr) {
       // A session's first answer was to a request of another type: the client reused a sequence
       // number.
@@ -157,38 +167,52 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
       return;
     }
     FillHeader(response->mutable_header());
-    done(Status::Ok(), std::move(*response));
+    Result whole{std::move(*response)};
+    Status kept;
+    if constexpr (ResultTraits<Result>::kIsLarge) {
+      const auto move_keys = [&whole](store::EncodedKeys* keys) {
+        store::ForEachOperation(&whole.fields, [keys](auto* each) { keys->MoveFrom(each); });
+      };
+      kept = Spill(whole.fields.ByteSizeLong(), holder, move_keys, whole.fields.header().revision(),
+                   &whole.bulk);
+    }
+    done(std::move(kept), std::move(whole));
   };
   // A lock's key that is removed late, or never, harms whoever gets the lock next.
   const Claim claim =
-      context.leaves_queue ? Claim{Claim::kOwn} : Claim::ForWrite(type, context.holder());
+      context.queue_step == QueueStep::kLeave ? Claim{Claim::kOwn} : Claim::ForWrite(type, holder);
   // The call may be finished, and its context gone, before Write returns.
   const std::shared_ptr<WritePlace> place = bounds.empty() ? context.write_place : nullptr;
-  raft_loop_->Write(std::move(command), std::move(respond), claim, /*only_in=*/{},
-                    /*ends_at_commit=*/false, context.client_left);
+  raft_->Write(std::move(command), std::move(respond), claim, /*only_in=*/{},
+               /*ends_at_commit=*/false, context.client_left);
   if (place != nullptr) place->LetNextGo();
 }
 
-template <typename Response>
-void RequestPath::Answer(const Reading<Response>& reading, StatusOr<Response> response) const {
+template <typename Result>
+void RequestPath::Answer(const Reading<Result>& reading,
+                         StatusOr<FieldsOf<Result>> response) const {
   if (!response.ok()) {
     reading.done(response.status(), {});
     return;
   }
   FillHeader(response->mutable_header());
-  reading.done(Status::Ok(), *std::move(response));
+  reading.done(Status::Ok(), Result{*std::move(response)});
 }
 
 // Reads on the event loop if possible, and otherwise on a reader thread. Waking a reader thread
 // takes longer than reading a key from memory. But nothing on the event loop may wait for the disk,
 // and many reads must not delay heartbeats.
-template <typename Response>
-void RequestPath::ReadNow(std::shared_ptr<Reading<Response>> reading) {
-  if (reading->scan) {
-    lanes_->Run(
-        reading->origin, reading->is_large, std::move(reading->scan),
-        [this, reading](StatusOr<Response> response) { Answer(*reading, std::move(response)); });
-    return;
+template <typename Result>
+void RequestPath::ReadNow(std::shared_ptr<Reading<Result>> reading) {
+  if constexpr (ResultTraits<Result>::kIsLarge) {
+    if (reading->scan) {
+      const auto answer = [this, reading](Status status, Result&& result) {
+        if (status.ok()) FillHeader(result.fields.mutable_header());
+        reading->done(std::move(status), std::move(result));
+      };
+      return lanes_->Run<FieldsOf<Result>>(reading->origin, reading->is_large,
+                                           std::move(reading->scan), answer);
+    }
   }
   EnterPhase(reading->origin.trace, Phase::kRead);
   // Even a read from memory takes RocksDB's mutex, whose holder may be waiting for the disk.
@@ -196,7 +220,7 @@ void RequestPath::ReadNow(std::shared_ptr<Reading<Response>> reading) {
       event_loop_ != nullptr ? event_loop_ : rpc::EventLoop::OfClients();
   if (reading->read_at_once && loop != nullptr && loop->HasTime() &&
       health().cause != HealthCause::kLogHangs) {
-    if (std::optional<StatusOr<Response>> response = reading->read_at_once()) {
+    if (auto response = reading->read_at_once()) {
       Answer(*reading, *std::move(response));
       return;
     }
@@ -204,15 +228,15 @@ void RequestPath::ReadNow(std::shared_ptr<Reading<Response>> reading) {
   readers_->Post([this, reading = std::move(reading)] { Answer(*reading, reading->read()); });
 }
 
-template <typename Response>
-void RequestPath::Read(bool serializable, Reading<Response> reading) {
+template <typename Result>
+void RequestPath::Read(bool serializable, Reading<Result> reading) {
   Status status = alarms_->CheckRead();
   if (status.ok() && !serializable) status = CheckVoting();
   if (!status.ok()) {
     reading.done(std::move(status), {});
     return;
   }
-  auto shared = std::make_shared<Reading<Response>>(std::move(reading));
+  auto shared = std::make_shared<Reading<Result>>(std::move(reading));
   if (serializable) {
     ReadNow(std::move(shared));
     return;
@@ -227,9 +251,9 @@ void RequestPath::Read(bool serializable, Reading<Response> reading) {
     }
   };
   if (rpc::EventLoop* const loop = rpc::EventLoop::OfClients()) {
-    raft_loop_->ReadBarrierOn(loop, std::move(ready), holder);
+    raft_->ReadBarrierOn(loop, std::move(ready), holder);
   } else {
-    raft_loop_->ReadBarrier(std::move(ready), {}, {Claim::kClient, holder});
+    raft_->ReadBarrier(std::move(ready), {}, {Claim::kClient, holder});
   }
 }
 

@@ -30,7 +30,9 @@ std::string KeysOf(const etcdserverpb::TxnRequest& request) {
 }
 
 Status LimitWhole(AnswerLimiter limit, const NonRootUser* caller, const store::KvStore& store,
-                  google::protobuf::Message* response, const store::EncodedKeys* keys) {
+                  const AnyResponse& whole) {
+  google::protobuf::Message* const response = whole.fields();
+  const store::EncodedKeys* const keys = whole.keys();
   if (keys == nullptr) return limit(caller, store, response);
   for (const EncodedMessage& list : keys->lists()) {
     const std::unique_ptr<google::protobuf::Message> part(response->New());

@@ -10,12 +10,13 @@
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "server/api/call_rights.h"
-#include "server/api/gate_notes.h"
+#include "server/api/calls/call_spec.h"
 #include "server/api/limit_answer.h"
 #include "server/api/monitor/activity_rights.h"
-#include "server/api/monitor/growth_rights.h"
+#include "server/api/monitor/monitor_rights.h"
 #include "server/api/quotas/rules_rights.h"
 #include "server/api/request_context.h"
+#include "server/api/response.h"
 #include "store/kv_store.h"
 #include "store/validate.h"
 
@@ -27,8 +28,6 @@ struct RequestRules {
 
   // These come from call_rights.h.
   bool needs_user;
-  bool needs_latest_rights;
-  bool tells_only_status;
   Status (*check)(const NonRootUser& caller, const Message& request);
   Status (*no_such_user)();
   // Like `check`, but needs only the user's rights to keys. Null if the request is not about keys.
@@ -77,29 +76,27 @@ std::string KeysOf(const etcdserverpb::TxnRequest& request);
 
 // Returns whether the call only reads, so that no command is proposed for it.
 template <typename Request>
-bool IsRead(const Request& /*request*/, const CallKind& kind, const RequestContext& /*context*/) {
-  return !kind.changes;
+bool IsRead(const Request& /*request*/, CallClass kind, const RequestContext& /*context*/) {
+  return !IsChange(kind);
 }
-inline bool IsRead(const etcdserverpb::TxnRequest& request, const CallKind& /*kind*/,
+inline bool IsRead(const etcdserverpb::TxnRequest& request, CallClass /*kind*/,
                    const RequestContext& context) {
   return store::IsReadOnly(request) && !context.session.present();
 }
 
 // Implements the functions of RequestRules for one type of request.
-template <typename Request>
+template <typename Request, typename Right>
 class TypedRules {
  public:
   static constexpr RequestRules Table() {
-    RequestRules rules{.needs_user = Right<Request>::kNeedsUser,
-                       .needs_latest_rights = kNeedsLatestRights<Request>,
-                       .tells_only_status = kTellsOnlyStatus<Request>,
+    RequestRules rules{.needs_user = Right::kNeedsUser,
                        .check = &Check,
-                       .no_such_user = &Right<Request>::NoSuchUser,
+                       .no_such_user = &Right::NoSuchUser,
                        .check_keys = nullptr,
                        .validate = &Validate,
                        .keys = &Keys,
                        .make_request = &MakeRequest};
-    if constexpr (std::derived_from<Right<Request>, ByKeys>) rules.check_keys = &CheckKeys;
+    if constexpr (std::derived_from<Right, ByKeys>) rules.check_keys = &CheckKeys;
     return rules;
   }
 
@@ -107,7 +104,7 @@ class TypedRules {
   using Message = google::protobuf::Message;
 
   static Status Check(const NonRootUser& caller, const Message& request) {
-    return Right<Request>::Check(caller, static_cast<const Request&>(request));
+    return Right::Check(caller, static_cast<const Request&>(request));
   }
   static Status CheckKeys(const store::Rights& rights, const Message& request) {
     return store::Authorize(rights, static_cast<const Request&>(request));
@@ -127,13 +124,13 @@ class TypedRules {
   static Message* MakeRequest() { return new Request; }
 };
 
-template <typename Request>
-inline constexpr RequestRules kRulesOf = TypedRules<Request>::Table();
+template <typename Request, typename Right>
+inline constexpr RequestRules kRulesOf = TypedRules<Request, Right>::Table();
 
 // Calls `limit` with the response, and with each piece of the keys that are encoded apart from it.
-// Those can only be refused, not changed. `keys` may be null.
+// Those can only be refused, not changed.
 Status LimitWhole(AnswerLimiter limit, const NonRootUser* caller, const store::KvStore& store,
-                  google::protobuf::Message* response, const store::EncodedKeys* keys);
+                  const AnyResponse& whole);
 
 // Returns null if answers of this type are not limited.
 template <typename Response>

@@ -1,7 +1,8 @@
 // Says which calls a stuck member still serves, and how it refuses the others.
 #pragma once
 
-#include "server/api/call_rights.h"
+#include "activity.pb.h"
+#include "server/admission/state_growth.h"
 #include "server/api/request_context.h"
 #include "server/health/health.h"
 #include "store/validate.h"
@@ -11,8 +12,8 @@ namespace raftkv::server {
 // A member that is cut off can't tell whether others serve. So it sends away only the clients that
 // keep trying, and lets the rest wait for a leader.
 inline bool SendsAway(Health health, const RequestContext& context) {
-  if (context.leaves_queue) return false;
-  return health.is_stuck() || (health.state == HealthState::kCutOff && context.is_go_client);
+  if (context.queue_step == QueueStep::kLeave) return false;
+  return health.is_stuck() || (health.state == HealthState::kCutOff && context.library.is_go);
 }
 
 // Returns whether a request is answered from the member's own data, however old that is.
@@ -30,7 +31,7 @@ bool NeedsOnlyOwnData(const Request& request) {
   }
 }
 
-// Decides for the methods whose row in node_api.cc lacks kWhileStuck.
+// Decides for the methods whose row in call_table.cc lacks kWhileStuck.
 template <typename Request>
 bool IsServedWhileStuck(const Request& request, Health health) {
   return health.cause != HealthCause::kReadsHang && NeedsOnlyOwnData(request);
@@ -39,7 +40,7 @@ bool IsServedWhileStuck(const Request& request, Health health) {
 // Use it only for a call of which nothing was done. etcd's Go client sends a read to the next member
 // after any UNAVAILABLE, but a write only after this exact text, which to it means "never sent".
 inline Status RefusalWhileStuck(Health health, bool changes, const RequestContext& context) {
-  if (!changes || !context.is_grpc || context.is_cpp_client) return ErrorFor(health);
+  if (!changes || !context.library.is_grpc || context.library.is_cpp) return ErrorFor(health);
   return {Code::kUnavailable, "there is no connection available"};
 }
 

@@ -5,7 +5,7 @@
 
 #include "common/errors/reason.h"
 #include "common/etcd_errors.h"
-#include "server/api/field_checks.h"
+#include "server/admission/field_checks.h"
 #include "server/api/local_stream.h"
 
 namespace raftkv::server {
@@ -57,6 +57,7 @@ class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
  public:
   // Used by the hub's thread only.
   RequestContext context;
+  const CallSpec& spec = *call_->spec;
   // The caller's rights when they were last checked; null: it may do everything, or they were not
   // checked yet.
   std::shared_ptr<const store::Rights> rights;
@@ -112,7 +113,8 @@ void WatchApi::EndStreamsThatRequireLeader() {
     hub->CloseThoseThatRequireLeader(ErrNoLeader());
     // A waiter that never learns that it has the lock would block all who queue behind it.
     for (Client* client : clients_) {
-      if (health.is_stuck() && client->context.waits_in_queue) hub->Close(client, ErrorFor(health));
+      if (health.is_stuck() && client->context.queue_step == QueueStep::kWait)
+        hub->Close(client, ErrorFor(health));
     }
   });
 }
@@ -156,7 +158,7 @@ void WatchApi::HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchR
   Status refused = CheckFields(request.create_request());
   if (refused.ok() && request.has_create_request() && !parts_.gate->is_open()) {
     const etcdserverpb::WatchCreateRequest& create = request.create_request();
-    refused = parts_.gate->Decide(&client->context, create);
+    refused = parts_.gate->Decide(client->spec, &client->context, create);
     if (!refused.ok() && !caught_up) {
       client->is_waiting = true;
       parts_.gate->CatchUp(client->context.holder(), [this, client, request = std::move(request)](
@@ -170,7 +172,7 @@ void WatchApi::HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchR
       hub->Close(client, ErrCatchingUp());
       return;
     }
-    parts_.gate->Audit({"/etcdserverpb.Watch/Watch"}, client->context, KeysOf(create), refused);
+    parts_.gate->Audit(client->spec, client->context, KeysOf(create), refused);
   }
   hub->OnRequest(client, request, refused);
   client->SetWatches(hub->CountWatches(client));
@@ -206,7 +208,7 @@ void WatchApi::CheckRights(WatchHub* hub) {
 
 void WatchApi::CloseUnservableStreams(WatchHub* hub) {
   if (leader_loss_.Tick(parts_.raft_loop->awaits_first_leader() || parts_.raft_loop->has_leader(),
-                        parts_.raft_loop->status().leader_changes)) {
+                        parts_.raft_loop->leader_changes())) {
     hub->CloseThoseThatRequireLeader(ErrNoLeader());
   }
   // Clients switch to another member only on kUnavailable.

@@ -30,7 +30,7 @@ class WatchApi final {
     const Gate* gate = nullptr;
     const Alarms* alarms = nullptr;
     store::KvStore* store = nullptr;  // nothing is applied to it yet
-    RaftLoop* raft_loop = nullptr;
+    RaftAccess* raft_loop = nullptr;
     WorkerPool* readers = nullptr;
     ActivityRecorder* recorder = nullptr;
   };
@@ -45,7 +45,7 @@ class WatchApi final {
   void StopStreams();
   void EndStreamsThatRequireLeader();
 
-  WatchStats stats() const { return loop_.stats(); }
+  WatchLoop& loop() { return loop_; }
 
  private:
   class Client;

@@ -22,9 +22,7 @@ struct CallFields {
   bool has_malformed_timeout = false;
   bool requires_leader = false;
   bool forwarded = false;
-  bool is_cpp_client = false;
-  bool is_go_client = false;
-  int client_minor = 0;
+  ClientLibrary library{.is_grpc = true};
 
   // Takes a header field of the call, and ignores those that it does not know.
   void Read(std::string_view name, std::string_view value) {
@@ -36,10 +34,10 @@ struct CallFields {
       timeout = ParseTimeout(value);
       if (!timeout) has_malformed_timeout = true;
     } else if (name == "user-agent") {
-      is_cpp_client = value.starts_with("grpc-c++/");
-      is_go_client = value.find("grpc-go/") != std::string_view::npos;
+      library.is_cpp = value.starts_with("grpc-c++/");
+      library.is_go = value.find("grpc-go/") != std::string_view::npos;
     } else if (name == "client-api-version") {
-      client_minor = EtcdMinorOf(value);
+      library.etcd_minor = EtcdMinorOf(value);
     } else if (name == "hasleader") {
       requires_leader = value == "true";
     } else if (name == kForwardedMeta) {
@@ -78,14 +76,11 @@ struct CallFields {
   // Sets what the method needs to know of the call besides the request.
   Status ReadContext(const Method& method, RequestContext* context) const {
     context->requires_leader = requires_leader;
-    context->is_grpc = true;
-    context->is_cpp_client = is_cpp_client;
-    context->is_go_client = is_go_client;
-    context->client_minor = client_minor;
-    if (!method.is_frequent && timeout) {
+    context->library = library;
+    if (!IsFrequent(method.kind) && timeout) {
       context->deadline = std::chrono::system_clock::now() + *timeout;
     }
-    if (!method.changes) return Status::Ok();
+    if (!IsChange(method.kind)) return Status::Ok();
     RAFTKV_ASSIGN_OR_RETURN(context->session, ReadSession(client, sequence));
     context->forwarded = forwarded;
     return Status::Ok();
@@ -94,13 +89,8 @@ struct CallFields {
 
 void FinishStream(const Status& status, auto* stream) {
   if (status.ok()) return stream->Finish(rpc::kOkCode);
-  const Code code = CodeForClient(status, stream->fields().client_minor);
+  const Code code = CodeForClient(status, stream->fields().library.etcd_minor);
   stream->Finish(ToGrpcCode(code), status.message(), {{kOutcomeMeta, OutcomeOf(status)}});
-}
-
-// etcdctl and raftkvctl check a member's health by reading this key.
-inline bool IsHealthCheck(const Method& method, std::string_view request) {
-  return !method.changes && request == "\n\x06health";
 }
 
 }  // namespace raftkv::server

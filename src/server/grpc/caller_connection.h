@@ -27,7 +27,7 @@ inline std::shared_ptr<ClientConnection> ConnectionOf(const rpc::Caller& caller)
 
 // Lets a connection of a probe or an operator stay longer than other guests (connection_shares.h).
 inline void NoteIfOperator(const rpc::Caller& caller, const Method& method) {
-  if (caller.slot != nullptr && (method.is_probe || method.path.starts_with("/raftkvpb.")))
+  if (caller.slot != nullptr && (IsVital(method.kind) || method.path.starts_with("/raftkvpb.")))
     caller.slot->use.NoteOperator();
 }
 

@@ -17,7 +17,8 @@ ClientApi::ClientApi(const Methods& methods)
                    "etcdserverpb.Cluster", "etcdserverpb.Maintenance", "etcdserverpb.Auth",
                    "v3lockpb.Lock", "v3electionpb.Election", "raftkvpb.Monitor",
                    "raftkvpb.Activity", "raftkvpb.Revisions", "raftkvpb.Recovery", "raftkvpb.Rules",
-                   "grpc.health.v1.Health", "grpc.reflection.v1alpha.ServerReflection"}),
+                   "raftkvpb.Sites", "raftkvpb.Upgrade", "grpc.health.v1.Health",
+                   "grpc.reflection.v1alpha.ServerReflection"}),
       methods_(methods) {
   health_.AddTo(&methods_);
   reflection_.AddTo(&methods_);
@@ -32,7 +33,7 @@ StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(
                                                                      connections, {certificates}));
   // The methods of health and reflection follow the node's own.
   for (Method& added : std::span(api->methods_).subspan(methods.size()))
-    added.admission = AdmissionOf(added, memory);
+    added.cost = CallCost::Of(added.kind, memory);
   api->group_.servers = loops.size();
   api->group_.memory = memory;
   for (rpc::EventLoop* const loop : loops) {

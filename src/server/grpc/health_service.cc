@@ -90,25 +90,22 @@ class HealthService::Watcher final : public StreamCall::Handler,
 };
 
 void HealthService::AddTo(Methods* methods) {
-  methods->push_back(
-      {.path = "/grpc.health.v1.Health/Check", .serve = [this](ServerCall* call) {
-         grpc::health::v1::HealthCheckRequest request;
-         if (!call->Read(&request)) {
-           call->Finish({Code::kInternal, "raftkv: not a HealthCheckRequest"}, nullptr);
-           return;
-         }
-         Response response;
-         response.set_status(StatusOf(request.service()));
-         const bool is_known = response.status() != Response::SERVICE_UNKNOWN;
-         call->Finish(is_known ? Status::Ok() : Status(Code::kNotFound, "service name unknown"),
-                      &response);
-       }});
-  methods->back().is_probe = true;
-  methods->push_back({.path = "/grpc.health.v1.Health/Watch",
-                      .streams = true,
-                      .serve_stream = [this](StreamCall* call) {
-                        std::make_shared<Watcher>(this, call)->Start();
-                      }});
+  Method check{{"/grpc.health.v1.Health/Check", CallClass::kProbe}};
+  check.serve = [this](ServerCall* call) {
+    grpc::health::v1::HealthCheckRequest request;
+    if (!call->Read(&request)) {
+      call->Finish({Code::kInternal, "raftkv: not a HealthCheckRequest"}, nullptr);
+      return;
+    }
+    Response response;
+    response.set_status(StatusOf(request.service()));
+    const bool is_known = response.status() != Response::SERVICE_UNKNOWN;
+    call->Finish(is_known ? Status::Ok() : Status(Code::kNotFound, "service name unknown"),
+                 &response);
+  };
+  Method watch{{"/grpc.health.v1.Health/Watch", CallClass::kStream}, /*streams=*/true};
+  watch.serve_stream = [this](StreamCall* call) { std::make_shared<Watcher>(this, call)->Start(); };
+  methods->insert(methods->end(), {check, watch});
 }
 
 Response::ServingStatus HealthService::StatusOf(const std::string& service) const {

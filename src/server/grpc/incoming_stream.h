@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "common/etcd_errors.h"
-#include "server/activity/rate_limiter.h"
+#include "server/admission/call_pacer.h"
 #include "server/grpc/call_fields.h"
 #include "server/grpc/caller_connection.h"
 #include "server/grpc/deferred_sender.h"
@@ -38,19 +38,16 @@ class MethodServer::Incoming final : public rpc::Stream {
 
   const Method* method() const { return method_; }
   const CallFields& fields() const { return fields_; }
-  void NameConnection(RequestContext* context) const {
-    context->connection = caller_->connection;
-    context->client = ConnectionOf(*caller_);
-  }
+  void NameConnection(RequestContext* context) const { context->client = ConnectionOf(*caller_); }
   std::chrono::milliseconds stall_max() const { return server_->stall_max_; }
   const MemoryBudget& memory() const { return server_->server_.memory(); }
   RecentLogins* recent_logins() const { return &server_->recent_logins_; }
   Credentials MakeCredentials() const { return fields_.MakeCredentials(*caller_); }
   bool HasCredentials() const { return fields_.HasCredentials(*caller_); }
-  bool MayBeLimited() const { return method_->limiter != nullptr && method_->limiter->is_active(); }
+  bool MayBeLimited() const { return method_->MayBeLimited(); }
   // A call that says it was passed on does not log in by its certificate, but is limited by it.
   rpc::ConnectionOwner LimitedClient() const {
-    rpc::ConnectionOwner client = method_->limiter->ClientOf(MakeCredentials());
+    rpc::ConnectionOwner client = method_->admission->ClientOf(MakeCredentials());
     client.certificate = caller_->certificate_name;
     return client;
   }

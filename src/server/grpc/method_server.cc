@@ -9,13 +9,12 @@
 
 #include "common/etcd_errors.h"
 #include "common/log.h"
-#include "server/activity/rate_limiter.h"
+#include "server/admission/call_pacer.h"
 #include "server/grpc/call_fields.h"
 #include "server/grpc/incoming_stream.h"
 #include "server/grpc/stall_timer.h"
 #include "server/grpc/two_way_call.h"
 #include "server/net/rpc_status.h"
-#include "store/mvcc/encoded_keys.h"
 
 namespace raftkv::server {
 namespace {
@@ -28,7 +27,7 @@ using Message = google::protobuf::Message;
 class MethodServer::RequestCall : public Served, public ServerCall {
  public:
   RequestCall(rpc::EventLoop* loop, Incoming* stream)
-      : ServerCall(stream->method()->admission), loop_(loop), stream_(stream) {
+      : ServerCall(stream->method()->cost), loop_(loop), stream_(stream) {
     stream->NameConnection(&context);
     context.client_left = &client_left_;
   }
@@ -45,30 +44,17 @@ class MethodServer::RequestCall : public Served, public ServerCall {
       stream_->Finish(rpc::kInternalCode, "more than one request");
       return;
     }
-    const Method& method = *stream_->method();
-    if (method.keeps_order) context.write_place = context.client->QueueWrite();
-    if (stream_->MayBeLimited() && !IsHealthCheck(method, message)) {
-      pacer_ = std::make_unique<CallPacer>(method.limiter, loop_, stream_->LimitedClient());
-      const Status status =
-          pacer_->Admit(message.size(), /*is_stream=*/false, stream_->fields().timeout);
-      if (!status.ok()) {
-        context.EndWrite();
-        return FinishStream(status, stream_);
-      }
-    } else if (!method.keeps_order || !context.write_place->waiting_since()) {
-      return Serve(std::move(message));
-    }
+    const StatusOr<bool> may_wait =
+        Arrive(*stream_->method(), loop_, message, stream_->fields().timeout);
+    if (!may_wait.ok()) return FinishStream(may_wait.status(), stream_);
+    if (!*may_wait) return Serve(std::move(message));
     waiting_request_ = std::move(message);
     stream_->CountKept(std::ssize(waiting_request_));
-    if (pacer_ == nullptr || !pacer_->Defer([this] { AwaitEarlierWrites(); })) AwaitEarlierWrites();
-  }
-  void AwaitEarlierWrites() {
-    const auto serve = [this] {
+    AwaitTurn(loop_, [this] {
       stream_->CountKept(-std::ssize(waiting_request_));
       if (client_left_) return context.EndWrite();
       Serve(std::exchange(waiting_request_, {}));
-    };
-    if (context.write_place == nullptr || !context.write_place->Defer(loop_, serve)) serve();
+    });
   }
   void Serve(std::string&& message) {
     request_ = message;
@@ -105,6 +91,9 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   bool Read(Message* request) override { return memory.Parse(request_, request); }
 
  protected:
+  rpc::ConnectionOwner LimitedClient(const Admission& /*admission*/) const override {
+    return stream_->LimitedClient();
+  }
   // Ends the call. On the loop's thread.
   void End(const Status& status) {
     method_runs_ = false;
@@ -118,7 +107,6 @@ class MethodServer::RequestCall : public Served, public ServerCall {
   rpc::EventLoop* const loop_;
   Incoming* stream_;  // null: the client has gone
   std::unique_ptr<StallTimer> stall_timer_;
-  std::unique_ptr<CallPacer> pacer_;  // null unless there are rate limits
 
  private:
   // A larger request is freed at once. It costs so much that the gate's shortcut gains nothing.
@@ -143,17 +131,15 @@ class MethodServer::RequestCall : public Served, public ServerCall {
 
 class MethodServer::UnaryCall final : public RequestCall {
  public:
-  UnaryCall(rpc::EventLoop* loop, Incoming* stream) : RequestCall(loop, stream) {
-    context.unsent_answer = &scan_token_;
-    context.encoded_keys = &keys_;
-  }
+  using RequestCall::RequestCall;
   ~UnaryCall() override { loop_->CancelTimer(memory_timer_); }
 
   bool Write(const Message&) override { return false; }
-  void OnFinish(const Status& status, Message* response) override {
+  void OnFinish(const Status& status, AnyResponse* response) override {
     status_ = status;
     if (status.ok()) {
-      answer_ = keys_.keys() == 0 ? EncodeAnswer(*response) : keys_.TakeAnswer(*response);
+      is_counted_ = response->is_counted();
+      answer_ = response->Encode();
     }
     if (loop_->IsThisThread()) {
       Answer();
@@ -165,7 +151,7 @@ class MethodServer::UnaryCall final : public RequestCall {
  private:
   // A scan's answer is counted already, and that of a write can't be asked for again.
   bool LacksMemory() const {
-    if (scan_token_ != nullptr || stream_->method()->path != "/etcdserverpb.KV/Range") return false;
+    if (is_counted_ || stream_->method()->path != "/etcdserverpb.KV/Range") return false;
     size_t bytes = 0;
     for (const auto& piece : answer_.rest) bytes += piece->size();
     return bytes > MemoryBudget::kSmallBytes && !stream_->connection()->HasRoomFor(bytes);
@@ -178,19 +164,16 @@ class MethodServer::UnaryCall final : public RequestCall {
     }
     if (stream_ != nullptr && status_.ok()) {
       if (pacer_ != nullptr) pacer_->Charge(answer_.size());
-      if (scan_token_ != nullptr) {
-        // Other scans may be waiting for this memory. A status can't follow a part of a message.
-        stream_->ExemptUnsent();
-        ReleaseEachPieceWhenSent(scan_token_, &answer_);
-      }
-      if (scan_token_ != nullptr || !answer_.deferred.empty()) {
+      // Other scans may be waiting for this memory. A status can't follow a part of a message.
+      if (is_counted_) stream_->ExemptUnsent();
+      if (is_counted_ || !answer_.deferred.empty()) {
         stall_timer_ = std::make_unique<StallTimer>(loop_, stream_, stream_->stall_max(), [this] {
           stream_->AbandonDeferred();
           stream_->Cancel();
         });
       }
-      const bool may_have_borrowed = scan_token_ != nullptr && answer_.deferred.empty();
-      stream_->SendAny(std::exchange(answer_, {}), stream_->method()->changes);
+      const bool may_have_borrowed = is_counted_ && answer_.deferred.empty();
+      stream_->SendAny(std::exchange(answer_, {}), IsChange(stream_->method()->kind));
       if (may_have_borrowed) WatchBorrowedMemory();
     }
     End(status_);
@@ -210,8 +193,7 @@ class MethodServer::UnaryCall final : public RequestCall {
         });
   }
 
-  std::shared_ptr<UnsentAnswer> scan_token_;  // see RequestContext::unsent_answer
-  store::EncodedKeys keys_;
+  bool is_counted_ = false;  // the answer's memory, as that of a scan
   rpc::EventLoop::Timer memory_timer_;
   Status status_;
   EncodedMessage answer_;
@@ -241,7 +223,7 @@ class MethodServer::AnswerStream final : public RequestCall {
     written_.wait(lock, [this] { return !writing_; });
     return client_there_;
   }
-  void OnFinish(const Status& status, Message*) override {
+  void OnFinish(const Status& status, AnyResponse*) override {
     loop_->Post([this, status] { End(status); });
   }
 
@@ -280,8 +262,8 @@ void MethodServer::Incoming::OnHeaders() {
     Finish(rpc::kUnimplementedCode, "unknown method " + unknown_path_);
     return;
   }
-  if (method_->admission.rank == MemoryBudget::kRenewal) connection()->Favor();
-  if (!method_->is_frequent) NoteIfOperator(*caller_, *method_);
+  if (method_->kind == CallClass::kRenewal) connection()->Favor();
+  if (!IsFrequent(method_->kind)) NoteIfOperator(*caller_, *method_);
   if (method_->serve_stream) {
     Admit<TwoWayCall>();
   } else if (method_->streams) {

@@ -83,11 +83,13 @@ class ReflectionService::Stream final : public StreamCall::Handler {
 };
 
 void ReflectionService::AddTo(Methods* methods) {
-  methods->push_back({.path = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
-                      .streams = true,
-                      .serve_stream = [this](StreamCall* call) {
-                        (new Stream(this, call))->Start();  // deletes itself
-                      }});
+  Method info{
+      {"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", CallClass::kStream},
+      /*streams=*/true};
+  info.serve_stream = [this](StreamCall* call) {
+    (new Stream(this, call))->Start();  // deletes itself
+  };
+  methods->push_back(std::move(info));
 }
 
 ServerReflectionResponse ReflectionService::Answer(const ServerReflectionRequest& request) const {

@@ -5,15 +5,16 @@
 #include <functional>
 #include <utility>
 
-#include "server/activity/rate_limiter.h"
+#include "rpc/event_loop.h"
+#include "server/admission/call_pacer.h"
 
 namespace raftkv::server {
 
 // Only the loop's thread may use it.
 class StreamPacer {
  public:
-  StreamPacer(RateLimiter* limiter, rpc::EventLoop* loop, const rpc::ConnectionOwner& client)
-      : responses_(limiter, loop, client), requests_(limiter, loop, client) {}
+  StreamPacer(Admission* admission, rpc::EventLoop* loop, const rpc::ConnectionOwner& client)
+      : responses_(admission, loop, client), requests_(admission, loop, client) {}
 
   // Paces the opening of the stream, and what is sent to the client.
   CallPacer& responses() { return responses_; }

@@ -17,7 +17,7 @@ namespace raftkv::server {
 class MethodServer::TwoWayCall final : public Served, public StreamCall {
  public:
   TwoWayCall(rpc::EventLoop* loop, Incoming* stream)
-      : StreamCall(stream->method()->admission), loop_(loop), stream_(stream) {}
+      : StreamCall(stream->method()->cost), loop_(loop), stream_(stream) {}
 
   void Begin() {
     const Method& method = *stream_->method();
@@ -35,9 +35,10 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     stream_->NameConnection(&context);
     context.credentials = stream_->MakeCredentials();
     if (!stream_->MayBeLimited()) return method.serve_stream(this);
-    pacer_ = std::make_unique<StreamPacer>(method.limiter, loop_, stream_->LimitedClient());
+    pacer_ = std::make_unique<StreamPacer>(method.admission, loop_, stream_->LimitedClient());
     CallPacer& opening = pacer_->responses();
-    const Status status = opening.Admit(0, /*is_stream=*/true, stream_->fields().timeout);
+    const Status status =
+        opening.Admit(0, /*is_stream=*/true, Pace::kUsual, stream_->fields().timeout);
     if (!status.ok()) return Finish(status);
     if (!opening.Defer([this, &method] { method.serve_stream(this); })) method.serve_stream(this);
   }
@@ -127,12 +128,17 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     if (pacer_) return *pacer_;
     rpc::ConnectionOwner client = stream_->LimitedClient();
     client.user = user;
-    pacer_ = std::make_unique<StreamPacer>(stream_->method()->limiter, loop_, client);
+    pacer_ = std::make_unique<StreamPacer>(stream_->method()->admission, loop_, client);
     return *pacer_;
   }
-  // The opening of the stream has paid for its first request.
+  // The opening of the stream has paid for its first request. Only watches have further ones that count,
+  // and those that cancel a watch free its memory.
   bool WaitsForRate() {
+    constexpr char kCancelTag = etcdserverpb::WatchRequest::kCancelRequestFieldNumber << 3 | 2;
+    constexpr size_t kCancelBytesMax = 13;
     return has_read_ && !requests_.empty() && !left_ && stream_ != nullptr &&
+           !(requests_.front().starts_with(kCancelTag) &&
+             requests_.front().size() <= kCancelBytesMax) &&
            (pacer_ || stream_->MayBeLimited()) &&
            Pacer().DefersRequest(requests_.front().size(), [this] { TellRead(); });
   }

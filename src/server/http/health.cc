@@ -117,7 +117,7 @@ void AddCheckRoutes(httplib::Server* server, const std::string& path,
 // Returns the reason that etcd's /health gives, or "" if the node is healthy.
 std::string WhyUnhealthy(const httplib::Request& request, NodeApi* api) {
   if (!api->alarms().CheckWrite().ok() && !IsExcluded(request, "CORRUPT")) return "ALARM CORRUPT";
-  if (!api->alarms().CheckPut().ok() && !IsExcluded(request, "NOSPACE")) return "ALARM NOSPACE";
+  if (api->alarms().lacks_space() && !IsExcluded(request, "NOSPACE")) return "ALARM NOSPACE";
   if (request.get_param_value("serializable") == "true") return "";
   const Status ready = AwaitReady(api);
   if (ready.ok()) return "";

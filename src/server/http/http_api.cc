@@ -361,12 +361,14 @@ class ApiHandler : public HttpHandler {
     return path.starts_with("/v1/kv") ? HttpWait::kKeys : HttpWait::kNothing;
   }
 
-  RateLimiter* LimiterFor(const HttpRequest& request, HttpWait wait) const override {
+  Pacing PacingOf(const HttpRequest& request, HttpWait wait) const override {
     // A stream may still be open when a limit is set.
-    if (wait != HttpWait::kEvents && !api_->limiter().is_active()) return nullptr;
+    if (wait != HttpWait::kEvents && !api_->admission().limits_rates()) return {};
     if (request.method != "OPTIONS" && JsonGateway::Owns(request.target))
-      return gateway_.LimiterFor(request);
-    return wait > HttpWait::kQuorum ? &api_->limiter() : nullptr;
+      return gateway_.PacingOf(request);
+    if (wait <= HttpWait::kQuorum) return {};
+    const bool deletes = request.method == "DELETE" && request.body.empty();
+    return {&api_->admission(), deletes ? Pace::kDeletion : Pace::kUsual};
   }
 
   bool KeepsOrder(const HttpRequest& request) const override {

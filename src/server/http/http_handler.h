@@ -6,12 +6,13 @@
 #include <optional>
 #include <string>
 
+#include "server/admission/pace.h"
 #include "server/http/http_answer.h"
 #include "server/http/http_request.h"
 
 namespace raftkv::server {
 
-class RateLimiter;
+class Admission;
 
 // Says what an answer may have to wait for. Each kind takes turns by itself, so that no kind holds
 // up the others.
@@ -60,10 +61,11 @@ class HttpHandler {
 
   virtual HttpWait WaitsFor(const HttpRequest& request) const = 0;
 
-  // Returns what limits the rate of this request's client, or null if nothing can.
-  virtual RateLimiter* LimiterFor(const HttpRequest& /*request*/, HttpWait /*wait*/) const {
-    return nullptr;
-  }
+  struct Pacing {
+    Admission* admission = nullptr;  // null: no limit on a client's rate can apply
+    Pace pace = Pace::kUsual;
+  };
+  virtual Pacing PacingOf(const HttpRequest& /*request*/, HttpWait /*wait*/) const { return {}; }
 
   // Returns whether the request is a write that must keep its place among those of its connection.
   virtual bool KeepsOrder(const HttpRequest& /*request*/) const { return false; }

@@ -46,17 +46,9 @@ bool MayReadMany(const std::string& body) {
 // Lives until the method has answered.
 class JsonCall final : public ServerCall {
  public:
-  struct Result {
-    Status status;
-    std::unique_ptr<Message> response;
-    std::vector<EncodedMessage> lists = {};  // its keys, if they are encoded apart
-  };
-
   JsonCall(const Method& method, const std::string* body, RequestContext of_request)
-      : ServerCall(method.admission), body_(body) {
+      : ServerCall(method.cost), body_(body) {
     context = std::move(of_request);
-    context.encoded_keys = &keys_;
-    context.unsent_answer = &scan_token_;
   }
 
   bool Read(Message* request) override {
@@ -64,28 +56,18 @@ class JsonCall final : public ServerCall {
     return malformed_.ok();
   }
   bool Write(const Message&) override { return false; }
-  void OnFinish(const Status& status, Message* response) override {
-    Result result{malformed_.ok() ? status : malformed_, nullptr};
-    // Making JSON may take long, and this thread may have a scan's turn.
-    if (result.status.ok()) {
-      result.response.reset(response->New());
-      response->GetReflection()->Swap(response, result.response.get());
-      result.lists = keys_.lists();
-      for (EncodedMessage& list : result.lists) {
-        if (scan_token_ != nullptr) ReleaseEachPieceWhenSent(scan_token_, &list);
-      }
-    }
-    result_.set_value(std::move(result));
+  void OnFinish(const Status& status, AnyResponse* response) override {
+    const Status result = malformed_.ok() ? status : malformed_;
+    result_.set_value(result.ok() ? AnswerLater(response)
+                                  : [result] { return GatewayErrorAnswer(result); });
     delete this;
   }
-  std::future<Result> result() { return result_.get_future(); }
+  std::future<std::function<HttpAnswer()>> result() { return result_.get_future(); }
 
  private:
   const std::string* const body_;
   Status malformed_;
-  store::EncodedKeys keys_;
-  std::shared_ptr<UnsentAnswer> scan_token_;
-  std::promise<Result> result_;
+  std::promise<std::function<HttpAnswer()>> result_;
 };
 
 // Returns a page's part of {"header":...,"kvs":[...],"more":...,"count":...}, for a range of several
@@ -134,22 +116,27 @@ HttpWait JsonGateway::WaitsFor(const HttpRequest& request) const {
   const bool is_stream = method->streams || method->serve_stream;
   if (request.wants_websocket) return is_stream ? HttpWait::kEvents : HttpWait::kNothing;
   if (request.method != "POST") return HttpWait::kNothing;
-  if (method->path == "/etcdserverpb.Lease/LeaseKeepAlive") return HttpWait::kLeases;
+  if (method->kind == CallClass::kRenewal) return HttpWait::kLeases;
   if (is_stream) return HttpWait::kEvents;
   if (MayReadMany(request.body)) return HttpWait::kLists;
   // The thread that serves all connections reads these requests.
-  const bool is_quick = method->is_frequent && request.body.size() <= kQuickJsonBytesMax;
+  const bool is_quick = IsFrequent(method->kind) && request.body.size() <= kQuickJsonBytesMax;
   return is_quick ? HttpWait::kCalls : HttpWait::kKeys;
 }
 
-RateLimiter* JsonGateway::LimiterFor(const HttpRequest& request) const {
+HttpHandler::Pacing JsonGateway::PacingOf(const HttpRequest& request) const {
   const Method* const method = Find(PathOf(request));
-  return method == nullptr ? nullptr : method->limiter;
+  if (method == nullptr || method->admission == nullptr) return {};
+  const auto parse = [&](Message* parsed) {
+    CallMemory memory(method->cost);
+    return ParseJsonRequest(request.body, parsed, &memory).ok();
+  };
+  return {method->admission, method->PaceOf(request.body.size(), parse)};
 }
 
 bool JsonGateway::KeepsOrder(const HttpRequest& request) const {
   const Method* const method = Find(PathOf(request));
-  return method != nullptr && method->keeps_order;
+  return method != nullptr && server::KeepsOrder(method->kind);
 }
 
 HttpAnswer JsonGateway::Answer(const HttpRequest& request) const {
@@ -167,22 +154,16 @@ HttpAnswer JsonGateway::Answer(const HttpRequest& request) const {
   context->client_left = request.client_left.get();
   // A malformed range is refused below, like any other request.
   if (method->path == "/etcdserverpb.KV/Range") {
-    CallMemory memory(method->admission);
+    CallMemory memory(method->cost);
     if (etcdserverpb::RangeRequest range;
         ParseJsonRequest(request.body, &range, &memory).ok() && store::IsInKeyOrder(range))
       return AnswerRange({&api_->methods(), std::move(range), *std::move(context)});
   }
   auto* call = new JsonCall(*method, &request.body, *std::move(context));
   call->memory.SetHolder(request.origin.holder());
-  std::future<JsonCall::Result> future = call->result();
+  auto answer = call->result();
   method->serve(call);
-  JsonCall::Result result = future.get();
-  if (!result.status.ok()) return GatewayErrorAnswer(result.status);
-  if (result.lists.empty()) return JsonAnswer(200, ToJson(*result.response));
-  HttpAnswer answer = AnswerInParts(ResponseAsJson(result.response.get(), std::move(result.lists)),
-                                    HttpAnswer::End::kComplete);
-  answer.head = HttpHead{200, kJsonFields};
-  return answer;
+  return answer.get()();
 }
 
 std::unique_ptr<HttpStream> JsonGateway::Open(const HttpRequest& request,

@@ -29,7 +29,7 @@ class JsonGateway {
   HttpAnswer Answer(const HttpRequest& request) const;
   // Begins to answer. Does not block.
   std::unique_ptr<HttpStream> Open(const HttpRequest& request, HttpStream::OnPiece on_piece) const;
-  RateLimiter* LimiterFor(const HttpRequest& request) const;
+  HttpHandler::Pacing PacingOf(const HttpRequest& request) const;
   bool KeepsOrder(const HttpRequest& request) const;
 
  private:

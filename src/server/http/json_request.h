@@ -6,7 +6,7 @@
 #include <string>
 
 #include "common/status.h"
-#include "server/api/admission/call_memory.h"
+#include "server/admission/call_memory.h"
 
 namespace raftkv::server {
 

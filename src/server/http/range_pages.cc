@@ -37,9 +37,9 @@ class PageCall final : public ServerCall {
   std::future<Result> result() { return result_.get_future(); }
 
  private:
-  void OnFinish(const Status& status, google::protobuf::Message* response) override {
-    Result result{status, {}, context.caller};
-    if (status.ok()) result.page.Swap(static_cast<RangePages::Page*>(response));
+  void OnFinish(const Status& status, AnyResponse* response) override {
+    Result result{status.ok() ? response->MergeKeys() : status, {}, context.caller};
+    if (result.status.ok()) result.page.Swap(static_cast<RangePages::Page*>(response->fields()));
     result_.set_value(std::move(result));
     delete this;
   }
@@ -74,14 +74,14 @@ StatusOr<RangePages::Page> RangePages::ReadBeginning() {
 }
 
 StatusOr<RangePages::Page> RangePages::Next() {
-  context_.continues_scan = true;  // a client can't retry a part of an answer
+  context_.paging.continues = true;  // a client can't retry a part of an answer
   return AskFor(kHttpPageBytes);
 }
 
 StatusOr<RangePages::Page> RangePages::AskFor(size_t page_bytes) {
   auto* call = new PageCall(&pager_.next());
   call->context = context_;
-  call->context.page_bytes = page_bytes == 0 ? 0 : Threshold(page_bytes, 64);
+  call->context.paging.bytes = page_bytes == 0 ? 0 : Threshold(page_bytes, 64);
   std::future<PageCall::Result> future = call->result();
   FindMethod(*methods_, "/etcdserverpb.KV/Range")->serve(call);
   PageCall::Result result = future.get();

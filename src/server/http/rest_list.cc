@@ -65,7 +65,6 @@ Status ListKeys(const Methods* methods, const Target& target, httplib::Response&
   context.credentials = CredentialsOf(*exchange.request);
   context.client_left = exchange.request->client_left.get();
   context.client = ConnectionOf(*exchange.request);
-  context.connection = exchange.request->origin.connection;
   RangePages pages(methods, std::move(range), std::move(context));
   RAFTKV_ASSIGN_OR_RETURN(const RangePages::Page first, pages.First());
   const std::string revision = std::to_string(first.header().revision());

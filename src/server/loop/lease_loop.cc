@@ -12,13 +12,10 @@
 
 namespace raftkv::server {
 
-LeaseLoop::LeaseLoop(const LeaseMemberOptions& options, store::KvStore* store,
-                     store::ApplyLoop* apply_loop, RaftLoop* raft_loop, Transport* transport,
+LeaseLoop::LeaseLoop(const LeaseMemberOptions& options, store::KvStore* store, RaftAccess* raft,
                      LeaseLoopHooks hooks)
     : options_(options),
-      apply_loop_(apply_loop),
-      raft_loop_(raft_loop),
-      transport_(transport),
+      raft_(raft),
       hooks_(std::move(hooks)),
       mailbox_(std::numeric_limits<size_t>::max()),
       member_(options, RandomId(), store, this) {
@@ -77,25 +74,29 @@ LeaseStats LeaseLoop::stats() const {
 
 void LeaseLoop::Run() {
   pthread_setname_np(pthread_self(), "lease");
-  std::vector<Task> tasks;
-  Clock::time_point next = Clock::now();
-  Clock::time_point next_look{};
-  while (mailbox_.Drain(&tasks, std::min(next, next_look), !member_.awaits_backlog())) {
-    Clock::time_point now = Clock::now();
-    turn_began_ = now;
-    member_.SetTime(now);
-    for (const Task& task : tasks) task();
-    tasks.clear();
-    if (now >= next_look) {
-      next_look = now + options_.election_timeout;
-      hooks_.look_for_leader();
-    }
-    next = member_.Work();
-    turn_began_ = Clock::time_point::max();
-    std::lock_guard lock(stats_mutex_);
-    stats_ = member_.stats();
-  }
+  while (mailbox_.Drain(&mail_, next_step(), !member_.awaits_backlog())) TakeTurn();
   member_.Stop();
+}
+
+void LeaseLoop::Step() {
+  if (mail_.empty() && mailbox_.Take(&mail_) && !mail_.empty()) return;
+  TakeTurn();
+}
+
+void LeaseLoop::TakeTurn() {
+  const Clock::time_point now = Clock::now();
+  turn_began_ = now;
+  member_.SetTime(now);
+  for (const Task& task : mail_) task();
+  mail_.clear();
+  if (now >= next_look_) {
+    next_look_ = now + options_.election_timeout;
+    hooks_.look_for_leader();
+  }
+  next_work_ = member_.Work();
+  turn_began_ = Clock::time_point::max();
+  std::lock_guard lock(stats_mutex_);
+  stats_ = member_.stats();
 }
 
 void LeaseLoop::SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>& questions) {
@@ -106,7 +107,7 @@ void LeaseLoop::SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>
     question->set_id(one.id);
     question->set_renew(one.renew);
   }
-  transport_->SendFrame(leader, frame);
+  hooks_.send(leader, frame);
 }
 
 void LeaseLoop::SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) {
@@ -119,28 +120,24 @@ void LeaseLoop::SendAnswers(NodeId to, const std::vector<LeaseAnswer>& answers) 
     answer->set_ttl_s(one.standing.ttl_s);
     answer->set_rest_s(one.standing.rest_s);
   }
-  transport_->SendFrame(to, frame);
+  hooks_.send(to, frame);
 }
 
 void LeaseLoop::AskQuorum(ReadNeeds needs, std::chrono::milliseconds timeout,
                           std::function<void(const Status&)> done) {
-  raft_loop_->ReadBarrier([this, done = std::move(done)](
-                              const Status& status) { Post([done, status] { done(status); }); },
-                          timeout, {Claim::kOwn}, needs);
+  raft_->ReadBarrier([this, done = std::move(done)](
+                         const Status& status) { Post([done, status] { done(status); }); },
+                     timeout, {Claim::kOwn}, needs);
 }
 
 void LeaseLoop::Propose(Term term, store::CommandType type, const std::string& body,
                         std::function<void(const Status&)> done) {
-  raft_loop_->Write(
+  raft_->Write(
       store::EncodeCommand(type, RandomId(), {}, body),
       [this, done = std::move(done)](const store::ApplyResult& result) {
         Post([done, status = result.status] { done(status); });
       },
       {Claim::kOwn}, term, EndsAtCommit(type));
-}
-
-std::chrono::microseconds LeaseLoop::LastExpiryCost() {
-  return std::chrono::microseconds(apply_loop_->last_expiry_cpu_us());
 }
 
 }  // namespace raftkv::server

@@ -16,9 +16,7 @@
 #include "common/types.h"
 #include "raft.pb.h"
 #include "server/lease/lease_member.h"
-#include "server/loop/raft_loop.h"
-#include "server/peer/transport.h"
-#include "store/apply_loop.h"
+#include "server/loop/raft_access.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {
@@ -29,6 +27,8 @@ struct LeaseLoopHooks {
   std::function<bool()> read_only;
   // Lets the node check whether it still has a leader. Called once in each election timeout.
   std::function<void()> look_for_leader;
+  std::function<void(NodeId to, const peer::v1::Frame&)> send;
+  std::function<std::chrono::microseconds()> last_expiry_cost;  // as in LeaseIo
 };
 
 // Public methods are thread-safe and never block, except Stop.
@@ -39,11 +39,16 @@ class LeaseLoop final : private LeaseIo {
 
   // Creates the loop and sets the store's lease observer, so call it before anything is applied.
   // All pointers must outlive the loop.
-  LeaseLoop(const LeaseMemberOptions& options, store::KvStore* store, store::ApplyLoop* apply_loop,
-            RaftLoop* raft_loop, Transport* transport, LeaseLoopHooks hooks);
+  LeaseLoop(const LeaseMemberOptions& options, store::KvStore* store, RaftAccess* raft,
+            LeaseLoopHooks hooks);
   ~LeaseLoop() override;
 
   void Start();
+  // The simulator calls Step in place of Start: soon while there is mail, and at next_step() at the latest.
+  // One step takes the mail and the next handles it, because the rest of a node goes on in between.
+  void Step();
+  bool has_mail() const { return !mail_.empty() || mailbox_.size() > 0; }
+  Clock::time_point next_step() const { return std::min(next_work_, next_look_); }
   // Ends all questions with ErrStopped. Idempotent.
   void Stop();
 
@@ -72,6 +77,7 @@ class LeaseLoop final : private LeaseIo {
 
   // Runs the lease thread's loop.
   void Run();
+  void TakeTurn();
 
   // LeaseIo
   void SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>& questions) override;
@@ -80,17 +86,19 @@ class LeaseLoop final : private LeaseIo {
                  std::function<void(const Status&)> done) override;
   void Propose(Term term, store::CommandType type, const std::string& body,
                std::function<void(const Status&)> done) override;
-  std::chrono::microseconds LastExpiryCost() override;
+  std::chrono::microseconds LastExpiryCost() override { return hooks_.last_expiry_cost(); }
   bool IsReadOnly() override { return hooks_.read_only(); }
 
   const LeaseMemberOptions options_;
-  store::ApplyLoop* const apply_loop_;
-  RaftLoop* const raft_loop_;
-  Transport* const transport_;
+  RaftAccess* const raft_;
   const LeaseLoopHooks hooks_;
   Mailbox<Task> mailbox_;
   std::atomic<Clock::time_point> turn_began_{Clock::time_point::max()};  // max: between turns
-  LeaseMember member_;  // used by the lease thread only
+  // Only the lease thread uses these four.
+  std::vector<Task> mail_;
+  LeaseMember member_;
+  Clock::time_point next_work_;
+  Clock::time_point next_look_;
   mutable std::mutex stats_mutex_;
   LeaseStats stats_;
   std::thread thread_;  // last: it uses all of the above

@@ -36,27 +36,13 @@ ForwardRefusal FromWire(Refused::Reason reason) {
   return reason == Refused::INVALID ? ForwardRefusal::kInvalid : ForwardRefusal::kNotLeader;
 }
 
-bool HasLargeResponse(const store::ApplyResult& result) {
-  const auto is_large = [](const auto* response) {
-    return response != nullptr && response->ByteSizeLong() > MemoryBudget::kSmallBytes;
-  };
-  return is_large(std::get_if<etcdserverpb::PutResponse>(&result.response)) ||
-         is_large(std::get_if<etcdserverpb::DeleteRangeResponse>(&result.response)) ||
-         is_large(std::get_if<etcdserverpb::TxnResponse>(&result.response));
-}
-
 }  // namespace
-
-uint64_t WallClockMs() {
-  const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(since_1970).count();
-  return static_cast<uint64_t>(std::max<int64_t>(ms, 0));
-}
 
 RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> core,
                    const store::LogSummary& log, Transport* transport, store::ApplyLoop* apply_loop,
                    RaftLoopHooks hooks)
-    : options_(options),
+    : RaftAccess(options.requests, options.request_timeout, options.memory),
+      options_(options),
       transport_(transport),
       apply_loop_(apply_loop),
       hooks_(std::move(hooks)),
@@ -65,7 +51,8 @@ RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> c
       serves_clients_(votes_ || core->membership().IsStandby(core->id())),
       replica_({.tick = options.tick,
                 .election_ticks = options.election_ticks,
-                .awaits_backup = options.awaits_backup},
+                .awaits_backup = options.awaits_backup,
+                .memory = options.memory},
                std::move(core), log, this) {
   has_replayed_ = replica_.has_replayed();
 }
@@ -83,10 +70,7 @@ void RaftLoop::Start(rpc::EventLoop* event_loop) {
 void RaftLoop::Stop() {
   if (std::exchange(stopped_, true)) return;  // everybody is answered once
   probe_.Stop();
-  {
-    const MutexLock lock(&shares_mutex_);
-    is_closed_ = true;
-  }
+  Close();
   mailbox_.Close();
   rpc::EventLoop* const event_loop = event_loop_.exchange(nullptr);
   if (event_loop != nullptr) event_loop->SetTurn(nullptr);
@@ -116,143 +100,14 @@ void RaftLoop::PostCompletion(Mail&& mail, const std::atomic<bool>& is_awaited) 
   if (mailbox_.TryPush(std::move(mail)) && is_awaited) Wake();
 }
 
-void RaftLoop::Refuse(const store::ApplyCallback& done, Status status) {
-  refused_.fetch_add(1, std::memory_order_relaxed);
-  store::ApplyResult result;
-  result.status = std::move(status);
-  done(std::move(result));
-}
-
-void RaftLoop::LimitWrites(uint64_t bytes) {
-  const MutexLock lock(&shares_mutex_);
-  shares_.LimitBytes(bytes);
-}
-
-void RaftLoop::Write(std::string command, store::ApplyCallback done, const Claim& claim,
-                     Term only_in, bool ends_at_commit, const std::atomic<bool>* client_left) {
-  const Clock::time_point now = Clock::now();
-  Mail mail(std::in_place_type<ReplicaWrite>);
-  auto& write = std::get<ReplicaWrite>(mail);
-  write.id = store::CommandRequestId(command);
-  write.command = std::move(command);
-  write.deadline = now + options_.request_timeout;
-  write.only_in = only_in;
-  write.ends_at_commit = ends_at_commit;
-  write.client_left = client_left;
-  // All writes share the apply thread, so a client's own loop makes the answer.
-  rpc::EventLoop* const loop = claim.kind == Claim::kOwn ? nullptr : rpc::EventLoop::OfClients();
-
-  std::optional<Ticket> ticket = RequestShares::TakeMemory(options_.memory, claim, write);
-  shares_mutex_.lock();
-  shares_.OnBacklog(backlog_.load(std::memory_order_relaxed));
-  ticket = shares_.AdmitWrite(ticket);
-  if (!ticket) {
-    shares_mutex_.unlock();
-    return Refuse(done, ErrTooManyRequests());
-  }
-  write.done = [this, ticket = *ticket, loop,
-                done = std::move(done)](store::ApplyResult&& result) mutable {
-    EndWrite(ticket, /*has_failed=*/result.committed_at == Clock::time_point());
-    // Large responses must not pile up in front of the loop, nor make it wait for their files.
-    if (loop == nullptr || HasLargeResponse(result)) return done(std::move(result));
-    loop->Post([done = std::move(done), result = std::move(result)]() mutable {
-      done(std::move(result));
-    });
-  };
-  const bool is_closed = is_closed_;
-  const bool begins = shares_.BeginOrKeep(*ticket, &write, now);
-  const bool has_passed = begins ? mailbox_.TryPush(std::move(mail)) : PassWrites(now);
-  shares_mutex_.unlock();
-  if (has_passed) return Wake();
-  // NOLINTNEXTLINE(bugprone-use-after-move): a closed mailbox leaves it untouched
-  if (begins) return Refuse(std::get<ReplicaWrite>(mail).done, ErrStopped());
-  if (is_closed) FailWaitingWrites(/*fails_all=*/true, ErrStopped());
-}
-
-void RaftLoop::EndWrite(const Ticket& ticket, bool has_failed) {
-  const Clock::time_point now = Clock::now();
-  shares_mutex_.lock();
-  shares_.EndWrite(ticket, has_failed, now);
-  const bool has_passed = shares_.has_waiting_writes() && PassWrites(now);
-  shares_mutex_.unlock();
-  if (has_passed) Wake();
-}
-
-bool RaftLoop::PassWrites(Clock::time_point now) {
-  bool has_passed = false;
-  shares_.OnBacklog(backlog_.load(std::memory_order_relaxed));
-  while (std::optional<ReplicaWrite> write = is_closed_ ? std::nullopt : shares_.NextWrite(now))
-    has_passed = mailbox_.TryPush(*std::move(write));
-  return has_passed;
-}
-
-void RaftLoop::FailWaitingWrites(bool fails_all, const Status& status) {
-  const Clock::time_point now = Clock::now();
-  shares_mutex_.lock();
-  const std::vector<ReplicaWrite> expired =
-      fails_all ? shares_.TakeAll(now) : shares_.TakeExpired(now);
-  shares_mutex_.unlock();
-  for (const ReplicaWrite& write : expired) Refuse(write.done, status);
-}
-
-std::optional<RaftLoop::Ticket> RaftLoop::AdmitRead(const Claim& claim) {
-  const MutexLock lock(&shares_mutex_);
-  return shares_.AdmitRead(claim);
-}
-
-RaftLoop::ReadCallback RaftLoop::EndingRead(const Ticket& ticket, ReadCallback ready) {
-  return [this, ticket, ready = std::move(ready)](Status status) {
-    shares_mutex_.lock();
-    shares_.EndRead(ticket);
-    shares_mutex_.unlock();
-    ready(std::move(status));
-  };
-}
-
-void RaftLoop::ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout,
-                           const Claim& claim, ReadNeeds needs) {
-  if (const Health now = health(); now.is_stuck() && claim.kind != Claim::kOwn)
-    return ready(ErrorFor(now));
-  const auto ticket = AdmitRead(claim);
-  if (!ticket) return ready(ErrTooManyRequests());
-  ReplicaRead read;
-  read.needs = needs;
-  read.ready = EndingRead(*ticket, std::move(ready));
-  read.deadline = Clock::now() + (timeout.count() > 0 ? timeout : options_.request_timeout);
+void RaftLoop::Pass(ReplicaRead&& read) {
   Mail mail(std::move(read));
   if (!Post(std::move(mail))) std::get<ReplicaRead>(mail).ready(ErrStopped());
 }
 
-void RaftLoop::ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready, Holder holder) {
-  if (const Health now = health(); now.is_stuck()) return ready(ErrorFor(now));
-  const auto ticket = AdmitRead({Claim::kClient, holder});
-  if (!ticket) return ready(ErrTooManyRequests());
-  using Reads = std::vector<std::pair<Ticket, ReadCallback>>;
-  thread_local Reads gathered;
-  gathered.emplace_back(*ticket, std::move(ready));
-  if (gathered.size() > 1) return;
-  // The barrier begins after the last of them has arrived, so it holds for each.
-  loop->Post([this, loop] {
-    const auto reads = std::make_shared<Reads>(std::exchange(gathered, {}));
-    const auto go_back = [this, loop, reads](Status status) {
-      shares_mutex_.lock();
-      for (const auto& read : *reads) shares_.EndRead(read.first);
-      shares_mutex_.unlock();
-      loop->Post([reads, status = std::move(status)] {
-        for (const auto& read : std::exchange(*reads, {})) read.second(status);
-      });
-    };
-    if (!Post(ReplicaRead{go_back, Clock::now() + options_.request_timeout, reads->size()}))
-      go_back(ErrStopped());
-  });
-}
-
-void RaftLoop::AwaitStart(bool requires_leader, ReadCallback ready, Holder holder) {
-  const auto ticket = AdmitRead({Claim::kClient, holder});
-  if (!ticket) return ready(ErrTooManyRequests());
-  const ReadCallback end = EndingRead(*ticket, std::move(ready));
-  if (!Post(ReplayWaiter{{end, Clock::now() + options_.request_timeout}, requires_leader}))
-    end(ErrStopped());
+void RaftLoop::Pass(ReplayWaiter&& waiter) {
+  Mail mail(std::move(waiter));
+  if (!Post(std::move(mail))) std::get<ReplayWaiter>(mail).read.ready(ErrStopped());
 }
 
 void RaftLoop::ChangeMembers(ConfigChange change, ConfigDone done) {
@@ -305,13 +160,11 @@ bool RaftLoop::LookForHang() {
 }
 
 RaftStatus RaftLoop::status() const {
-  shares_mutex_.lock();
-  const RequestStats requests = shares_.stats();
-  shares_mutex_.unlock();
+  const RequestStats requests = request_stats();
   std::lock_guard lock(status_mutex_);
   RaftStatus status = status_;
   status.requests = requests;
-  status.proposals_failed += refused_.load(std::memory_order_relaxed);
+  status.proposals_failed += refused_writes();
   status.peer_batches_dropped = peer_batches_dropped_.load(std::memory_order_relaxed);
   return status;
 }
@@ -413,7 +266,7 @@ void RaftLoop::HandlePeer(PeerInput&& input) {
 
 void RaftLoop::PublishStatus() {
   RaftStatus status{replica_.status()};
-  backlog_.store(status.last - std::min(status.applied, status.last), std::memory_order_relaxed);
+  SetBacklog(status.last - std::min(status.applied, status.last));
   has_leader_ = replica_.has_leader();
   if (awaits_first_leader_) awaits_first_leader_ = replica_.awaits_first_leader();
   term_.store(status.term.value(), std::memory_order_relaxed);

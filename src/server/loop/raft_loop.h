@@ -1,5 +1,5 @@
-// Runs a replica on a thread. Adds a mailbox for requests from other threads, fair shares of the
-// requests in progress, and a status that other threads may read.
+// Runs a replica on a thread. Adds a mailbox for requests from other threads, and a status that they
+// may read.
 //
 // "The raft thread" is the event loop's thread. Raft runs there after each batch of network events;
 // such a run is called a turn.
@@ -17,24 +17,20 @@
 #include <vector>
 
 #include "common/machine/memory_budget.h"
-#include "common/machine/mutex.h"
 #include "common/mailbox.h"
 #include "common/progress/work_meter.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "raft.pb.h"
 #include "rpc/event_loop.h"
+#include "server/loop/raft_access.h"
 #include "server/peer/port_probe.h"
 #include "server/peer/transport.h"
 #include "server/replica/replica.h"
-#include "server/replica/request_shares.h"
 #include "store/apply_loop.h"
 #include "wal/log_writer.h"
 
 namespace raftkv::server {
-
-// Returns the wall clock in milliseconds since 1970.
-uint64_t WallClockMs();
 
 // Holds the status that the raft thread publishes for status pages and metrics. Each copy is
 // consistent in itself.
@@ -72,11 +68,8 @@ struct RaftLoopHooks {
 };
 
 // Public methods are thread-safe and never block, except Stop.
-class RaftLoop final : private ReplicaIo {
+class RaftLoop final : public RaftAccess, private ReplicaIo {
  public:
-  using Clock = Replica::Clock;
-  using ReadCallback = std::function<void(Status)>;
-
   // Creates the loop, which all arguments must outlive. Call SetLogWriter before Start.
   RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> core,
            const store::LogSummary& log, Transport* transport, store::ApplyLoop* apply_loop,
@@ -87,36 +80,12 @@ class RaftLoop final : private ReplicaIo {
   // Starts to run on the thread of `event_loop`.
   void Start(rpc::EventLoop* event_loop);
 
-  // Replicates one encoded command. `done` is called exactly once: with the command's result when
-  // it has been applied on this node, or with the reason why not. After kNotLeader, kUnavailable
-  // and kDropped the command was definitely not applied. After kOutcomeUnknown it may still be
-  // applied.
-  //
-  // `done` runs on the apply thread or the raft thread, or immediately if the command is refused.
-  // The last three arguments are as in ReplicaWrite.
-  void Write(std::string command, store::ApplyCallback done, const Claim& claim = {},
-             Term only_in = {}, bool ends_at_commit = false,
-             const std::atomic<bool>* client_left = nullptr);
-
   // Sets the feature level that all members have (store/records/command.h). While this node leads
   // it refuses writes that need a higher one. The level is 1 until the first call.
   void SetFeatureLevel(uint32_t level) { feature_level_ = level; }
-  // Refuses clients' writes, with ErrTooManyRequests, while this many bytes are in progress.
-  void LimitWrites(uint64_t bytes);
-
-  // Calls `ready` on the raft thread: with OK when a read of the local state is linearizable (Raft
-  // thesis, 6.4), or with the reason why it can't be. A `timeout` of 0 means the request timeout.
-  void ReadBarrier(ReadCallback ready, std::chrono::milliseconds timeout = {},
-                   const Claim& claim = {}, ReadNeeds needs = ReadNeeds::kEverything);
-
-  // Does the same for a call on the thread of `loop`, and calls `ready` there. All such calls of one
-  // round cost the raft thread as much as one.
-  void ReadBarrierOn(rpc::EventLoop* loop, ReadCallback ready, Holder holder = {});
-
-  // These three are as in Replica. `ready` is called as by ReadBarrier.
-  bool has_replayed() const { return has_replayed_; }
-  bool awaits_first_leader() const { return awaits_first_leader_; }
-  void AwaitStart(bool requires_leader, ReadCallback ready, Holder holder = {});
+  bool has_replayed() const override { return has_replayed_; }
+  bool awaits_first_leader() const override { return awaits_first_leader_; }
+  uint64_t leader_changes() const override { return status().leader_changes; }
 
   // Transfers leadership to `target`, or to the most caught-up member if `target` is none. Calls
   // `done` on the raft thread: with OK once another node leads (the target, if one was named), with
@@ -153,11 +122,11 @@ class RaftLoop final : private ReplicaIo {
   RaftStatus status() const;
   // Returns what SetFeatureLevel has set.
   uint32_t feature_level() const override { return feature_level_; }
-  Term term() const { return Term(term_.load(std::memory_order_relaxed)); }
+  Term term() const override { return Term(term_.load(std::memory_order_relaxed)); }
   // Returns whether this node knows a leader, which may be itself (Replica::has_leader).
-  bool has_leader() const { return has_leader_.load(std::memory_order_relaxed); }
+  bool has_leader() const override { return has_leader_.load(std::memory_order_relaxed); }
   // Returns the judge's last verdict, or what LookForHang has found.
-  Health health() const {
+  Health health() const override {
     if (looks_at_hang_.load(std::memory_order_relaxed) < kLooksToBeSure)
       return health_.load(std::memory_order_relaxed);
     return {HealthState::kStuck, HealthCause::kLoopHangs};
@@ -173,14 +142,13 @@ class RaftLoop final : private ReplicaIo {
   // Returns whether this node is a voter in the configuration in force.
   bool votes() const { return votes_.load(std::memory_order_relaxed); }
   // Returns whether it is a voter or a standby there. Other learners refuse most calls.
-  bool serves_clients() const { return serves_clients_.load(std::memory_order_relaxed); }
+  bool serves_clients() const override { return serves_clients_.load(std::memory_order_relaxed); }
 
   // Stops running, and fails all waiting requests with ErrStopped, or with kOutcomeUnknown for
   // writes that may be in a log. The event loop continues. Idempotent.
   void Stop();
 
  private:
-  using Ticket = RequestShares::Ticket;
   struct PeerInput {
     NodeId from;
     peer::v1::FrameBatch batch;
@@ -190,10 +158,6 @@ class RaftLoop final : private ReplicaIo {
   };
   struct PeerGone {
     NodeId peer;
-  };
-  struct ReplayWaiter {
-    ReplicaRead read;
-    bool requires_leader = false;
   };
   struct Appended {
     raft::AppendSeq seq;
@@ -233,16 +197,10 @@ class RaftLoop final : private ReplicaIo {
   bool Post(Mail&& mail);
   // Queues an Appended or Applied, and wakes the loop only if it waits for one.
   void PostCompletion(Mail&& mail, const std::atomic<bool>& is_awaited);
-  std::optional<Ticket> AdmitRead(const Claim& claim);
-  // Returns `ready`, which then also ends the read.
-  ReadCallback EndingRead(const Ticket& ticket, ReadCallback ready);
-  void EndWrite(const Ticket& ticket, bool has_failed);
-  // Moves the writes whose turn has come to the mailbox, and returns whether there were any.
-  bool PassWrites(Clock::time_point now) RAFTKV_LOCK_RULE(requires_capability(shares_mutex_));
-  // Fails the writes that wait for their turn: all, or those that have expired.
-  void FailWaitingWrites(bool fails_all, const Status& status);
-  void Wake();
-  void Refuse(const store::ApplyCallback& done, Status status);
+  void Pass(ReplicaWrite&& write) override { mailbox_.TryPush(std::move(write)); }
+  void Pass(ReplicaRead&& read) override;
+  void Pass(ReplayWaiter&& waiter) override;
+  void Wake() override;
 
   // These functions run on the raft thread.
   Clock::time_point TakeTurn();
@@ -296,18 +254,10 @@ class RaftLoop final : private ReplicaIo {
   std::atomic<bool> awaits_appended_{true};
   std::atomic<bool> awaits_applied_{true};
   std::atomic<uint64_t> bytes_applied_{0};
-  std::atomic<uint64_t> backlog_{0};  // entries that are not applied yet
-  std::atomic<bool> votes_;           // atomic: requests may come before the start
+  std::atomic<bool> votes_;  // atomic: requests may come before the start
   std::atomic<bool> serves_clients_;
   std::atomic<size_t> peer_batches_{0};
   std::atomic<uint64_t> peer_batches_dropped_{0};
-  std::atomic<uint64_t> refused_{0};  // writes that never reached the replica
-
-  // Writes enter the mailbox under this mutex, so those of a connection keep their order.
-  mutable Mutex shares_mutex_;
-  RequestShares shares_ RAFTKV_GUARDED_BY(shares_mutex_){options_.requests,
-                                                         options_.request_timeout, options_.memory};
-  bool is_closed_ RAFTKV_GUARDED_BY(shares_mutex_) = false;  // no more writes may enter the mailbox
 
   // Owned by the raft thread.
   uint64_t seen_budget_ = 0;

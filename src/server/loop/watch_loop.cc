@@ -19,15 +19,14 @@ WatchLoop::WatchLoop(const WatchHubOptions& options, std::chrono::milliseconds e
       readers_(readers),
       hooks_(std::move(hooks)),
       mailbox_(std::numeric_limits<size_t>::max()),
-      hub_(options, store, this, Rng(RandomId())),
-      thread_([this] { Run(); }) {
+      hub_(options, store, this, Rng(RandomId())) {
   store->SetObserver(this);
   store->SetAuthObserver([this] { mailbox_.Push(RightsChanged{}); });
 }
 
 WatchLoop::~WatchLoop() {
   mailbox_.Close();
-  thread_.join();
+  if (thread_.joinable()) thread_.join();
 }
 
 // --- Any thread -------------------------------------------------------------------------------
@@ -51,24 +50,32 @@ void WatchLoop::OnChanges(std::shared_ptr<const store::Changes> changes) {
 
 void WatchLoop::Run() {
   pthread_setname_np(pthread_self(), "watch");
-  std::vector<Item> items;
-  Clock::time_point next_check = Clock::now() + election_timeout_;
   for (bool open = true; open;) {
-    open = mailbox_.Drain(&items, std::min(next_check, hub_.NextDeadline()));
-    const Clock::time_point now = Clock::now();
-    hub_.SetTime(now);
-    // Checks rights first, so that nobody gets events that were written after the right to them was
-    // revoked.
-    hooks_.check_rights(&hub_);
-    for (Item& item : items) Handle(std::move(item));
-    if (now >= next_check) {
-      next_check = now + election_timeout_;
-      hooks_.close_unservable_streams(&hub_);
-    }
-    hub_.Work();
-    std::lock_guard lock(stats_mutex_);
-    stats_ = hub_.stats();
+    open = mailbox_.Drain(&mail_, next_step());
+    TakeTurn();
   }
+}
+
+void WatchLoop::Step() {
+  if (mail_.empty() && mailbox_.Take(&mail_) && !mail_.empty()) return;
+  TakeTurn();
+}
+
+void WatchLoop::TakeTurn() {
+  const Clock::time_point now = Clock::now();
+  hub_.SetTime(now);
+  // Checks rights first, so that nobody gets events that were written after the right to them was
+  // revoked.
+  hooks_.check_rights(&hub_);
+  for (Item& item : mail_) Handle(std::move(item));
+  mail_.clear();
+  if (now >= next_check_) {
+    next_check_ = now + election_timeout_;
+    hooks_.close_unservable_streams(&hub_);
+  }
+  hub_.Work();
+  std::lock_guard lock(stats_mutex_);
+  stats_ = hub_.stats();
 }
 
 void WatchLoop::Handle(Item&& item) {

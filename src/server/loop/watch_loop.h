@@ -39,12 +39,21 @@ class WatchLoop final : private store::ChangeObserver, private WatchIo {
   using Clock = WatchHub::Clock;
   using Task = std::function<void(WatchHub*)>;
 
-  // Starts the thread and sets the store's observers of changes and of rights, so call it before
+  // Sets the store's observers of changes and of rights, so call it before
   // anything is applied. Past changes are read on `readers`. The pointers must outlive the loop.
   WatchLoop(const WatchHubOptions& options, std::chrono::milliseconds election_timeout,
             store::KvStore* store, WorkerPool* readers, WatchLoopHooks hooks);
   // Runs the tasks that still wait, and ends the thread.
   ~WatchLoop() override;
+
+  void Start() {
+    thread_ = std::thread([this] { Run(); });
+  }
+  // The simulator calls Step in place of Start: soon while there is mail, and at next_step() at the latest.
+  // One step takes the mail and the next handles it, because the rest of a node goes on in between.
+  void Step();
+  bool has_mail() const { return !mail_.empty() || mailbox_.size() > 0; }
+  Clock::time_point next_step() const { return std::min(next_check_, hub_.NextDeadline()); }
 
   // Runs `task` on the watch thread, after all that was handed to the loop before.
   void Post(Task task) { mailbox_.Push(std::move(task)); }
@@ -74,6 +83,7 @@ class WatchLoop final : private store::ChangeObserver, private WatchIo {
 
   // Runs the watch thread's loop.
   void Run();
+  void TakeTurn();
   void Handle(Item&& item);
 
   // WatchIo
@@ -96,7 +106,10 @@ class WatchLoop final : private store::ChangeObserver, private WatchIo {
   std::atomic<bool> want_changes_{false};
   std::atomic<size_t> waiting_bytes_{0};  // changes that the watch thread has not taken yet
   Mailbox<Item> mailbox_;
-  WatchHub hub_;  // used by the watch thread only
+  // Only the watch thread uses these three.
+  std::vector<Item> mail_;
+  WatchHub hub_;
+  Clock::time_point next_check_ = Clock::now() + election_timeout_;
   mutable std::mutex stats_mutex_;
   WatchStats stats_;
   std::thread thread_;  // last: it uses all of the above

@@ -443,7 +443,7 @@ void AddMetrics(Metrics* metrics, const MemoryBudget* memory) {
           std::pair(MemoryBudget::kClients, "clients"), std::pair(MemoryBudget::kLeases, "leases"),
           std::pair(MemoryBudget::kUsers, "users")}) {
       out->SetCounter("raftkv_memory_refusals_total", "How often the memory limit had no room",
-                      memory->refusals(use), {{"by", name}});
+                      memory->refusals().count(MemoryBudget::LimitOf(use)), {{"by", name}});
     }
   });
 }

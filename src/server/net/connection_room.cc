@@ -223,6 +223,9 @@ ConnectionRoom::Notices::~Notices() {
 void ConnectionRoom::CountRefusal(const Tenant& tenant, Notices* notices) {
   ConnectionLimit& limit = *tenant.limit_;
   limit.CountRefusal();
+  const ConnectionShares::Entry* const largest = shares_.OfLargestClient();
+  limit.memory()->refusals().Note(Limit::kConnections,
+                                  largest != nullptr ? largest->client_key : 0);
   if (!log_pauses_.Over(tenant.lacked_memory_ ? "memory" : limit.whose())) return;
   const std::string what =
       tenant.lacked_memory_

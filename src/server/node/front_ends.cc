@@ -41,14 +41,15 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
                           api->recorder().room()) {
   AddMetrics(metrics, "client", &client_connections_);
   AddMetrics(metrics, "peer", &peer_connections_);
-  metrics->Add([limiter = &api->limiter(), room = api->recorder().room()](Metrics* out) {
+  metrics->Add([admission = &api->admission(), room = api->recorder().room()](Metrics* out) {
     out->SetCounter("raftkv_connections_at_limit_total",
                     "New connections of clients that found no free room", room->at_limit());
     out->SetCounter("raftkv_rate_limit_delayed_total", "Calls that waited for their client's limit",
-                    limiter->delayed_calls());
+                    admission->delayed_calls());
     out->SetCounter("raftkv_rate_limit_refused_total", "Calls that their client's limit refused",
-                    limiter->refused_calls());
+                    admission->refusals().count(Limit::kRate));
   });
+  metrics->AddFamilies(std::bind_front(&RefusalLog::Collect, &api->refusal_log()));
   metrics->AddFamilies(std::bind_front(&BytesFromPeers::Collect, &bytes_from_peers_));
   const std::string version = EtcdVersion(options.etcd_version);
   metrics->SetGauge("etcd_server_version", "1, with the version of etcd's API", 1,

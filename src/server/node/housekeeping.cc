@@ -65,6 +65,10 @@ MemberJobs::Setup Housekeeping::SetupForJobs(backup::Place* backup_place,
     api_->quotas().Step();
     RemoveBrokenBackups(now);
     api_->activity().Step(executor_.Now());
+    if (now >= next_refusals_) {
+      next_refusals_ = now + std::chrono::seconds(1);
+      api_->refusal_log().Step(NowMs());
+    }
   };
   return setup;
 }
@@ -88,6 +92,8 @@ void Housekeeping::AddToReport(raftkvpb::ReportResponse* report) const {
   report->set_history(EncodeClusterHistory(identity_.history->Get()));
   for (const auto& [flag, value] : shared_settings_)
     (*report->mutable_settings())[flag] = AsProtoText(value);
+  api_->refusal_log().Step(NowMs());
+  api_->refusal_log().AddToReport(report);
   report->set_quota_backend_bytes(std::max<int64_t>(options_.quota_backend_bytes, 0));
   const AutoCompaction& keep = options_.auto_compaction;
   raftkvpb::Compaction* const compaction = report->mutable_compaction();

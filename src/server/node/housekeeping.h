@@ -55,6 +55,7 @@ class Housekeeping {
   MemoryKeeper memory_;
   CompactionRhythm compactions_;
   ThreadedMemberView view_;
+  Executor::Time next_refusals_;
   ThreadExecutor executor_;
   MemberJobs jobs_;  // last, because its threads use the others
 };

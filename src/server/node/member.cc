@@ -119,8 +119,7 @@ Member::Member(const ServerOptions& options, const MemberIdentity& identity, Mem
       log_writer_(engine(), recovered().log_store.get(), recovered().fence.get(),
                   std::bind_front(&Member::OnSynced, this), ObserveSyncs(metrics, listener),
                   ObserveMicroseconds(UpkeepDurations(metrics, UpkeepTask::kCut))),
-      lease_loop_(OptionsForLeases(options), state(), &apply_loop_, &raft_loop_, &transport_,
-                  HooksForLeases()),
+      lease_loop_(OptionsForLeases(options), state(), &raft_loop_, HooksForLeases()),
       snapshot_sender_(
           OptionsForSnapshots(options, identity, peer_certificates.dialer, &transport_),
           StoreChunkSource(engine(), identity.data_dir + "/" + kOutgoingSnapshotFolder, state()),
@@ -172,6 +171,10 @@ LeaseLoopHooks Member::HooksForLeases() {
   LeaseLoopHooks hooks;
   hooks.read_only = std::bind_front(&MemberListener::IsReadOnly, listener_);
   hooks.look_for_leader = std::bind_front(&MemberListener::LookForLeader, listener_);
+  hooks.send = [this](NodeId to, const peer::v1::Frame& frame) { transport_.SendFrame(to, frame); };
+  hooks.last_expiry_cost = [this] {
+    return std::chrono::microseconds(apply_loop_.last_expiry_cpu_us());
+  };
   return hooks;
 }
 

@@ -4,7 +4,7 @@
 
 #include "common/events/events.h"
 #include "common/log.h"
-#include "server/api/admission/state_growth.h"
+#include "server/admission/lease_room.h"
 #include "server/process/memory_limit.h"
 #include "store/engine/merge_readahead.h"
 

@@ -24,9 +24,9 @@ class RelayedCall final : public ServerCall {
   bool Write(const google::protobuf::Message& /*response*/) override { return false; }
 
  private:
-  void OnFinish(const Status& status, google::protobuf::Message* response) override {
+  void OnFinish(const Status& status, AnyResponse* response) override {
     peer::v1::RelayResponse relayed;
-    if (status.ok()) relayed.set_response(response->SerializeAsString());
+    if (status.ok()) relayed.set_response(Join(response->Encode()));
     relayed.set_code(ToGrpcCode(status.code()));
     relayed.set_error(status.message());
     relayed.set_is_outcome_unknown(status.code() == Code::kOutcomeUnknown);
@@ -48,7 +48,7 @@ void ServeRelayed(const Methods& methods, NodeId self, const peer::v1::RelayRequ
   auto* const call = new RelayedCall(fits ? request.request() : "", std::move(done));
   const Method* const method = FindMethod(methods, request.method());
   if (!fits) return call->Finish(ErrRequestTooLarge(), nullptr);
-  if (method == nullptr || !method->is_relayed)
+  if (method == nullptr || !method->Has(kRelayed))
     return call->Finish({Code::kUnimplemented, "members don't relay this call"}, nullptr);
   call->context.forwarded = true;
   call->context.credentials = {.token = request.token(),

@@ -9,7 +9,7 @@
 
 namespace raftkv::server {
 
-// Passes the call through the same checks as a client's. Only methods with Method::is_relayed are served.
+// Passes the call through the same checks as a client's. Only methods with the trait kRelayed are served.
 // Does not block; `done` is called once, on any thread.
 void ServeRelayed(const Methods& methods, NodeId self, const peer::v1::RelayRequest& request,
                   const std::string& address,

@@ -134,9 +134,4 @@ void MemberChanges::FailAll(const Status& status) {
   unapplied_.clear();
 }
 
-bool MemberChanges::RemovedForGood() const {
-  return core_->membership().removed.contains(core_->id()) &&
-         core_->commit() >= core_->config_index();
-}
-
 }  // namespace raftkv::server

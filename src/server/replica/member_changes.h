@@ -47,8 +47,6 @@ class MemberChanges {
 
   // Returns whether no change waits for its result.
   bool idle() const { return waiting_.empty() && !under_way_ && unapplied_.empty(); }
-  // Returns whether the removal of this node is committed.
-  bool RemovedForGood() const;
 
  private:
   struct Change {

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/check.h"
 #include "common/etcd_errors.h"
 #include "common/events/events.h"
 #include "common/mutation.h"
@@ -29,7 +28,7 @@ Replica::Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core
 void Replica::Start(Time now) {
   next_tick_ = now + options_.tick;
   cluster_clock_.Observe(io_->applied_time_ms(), now);
-  CarryOutMembership(core_->membership());
+  membership_.OnInForce(core_->membership());
   // With the election that follows, a backup that does not respond costs at most 5 s.
   if (options_.awaits_backup) hold_ends_ = now + std::chrono::seconds(4);
   FollowHold(now);
@@ -66,21 +65,21 @@ void Replica::Work(Time now, uint64_t wall_ms) {
   term_times_.OnTerm(core_->term(), static_cast<int64_t>(wall_ms));
   // A new leader, and its first commit, set requests free that should not wait for the next turn.
   for (bool again = true; again;) {
-    const auto before = std::pair(last_led_, settled_term_);
+    const auto before = std::pair(last_led_, forwards_.settled_term());
     DispatchWrites(now, wall_ms);
-    DispatchReads();
+    reads_.Dispatch(/*may_ask=*/!LeadsOnHold());
     CarryOutAll(now);
-    again = before != std::pair(last_led_, settled_term_);
+    again = before != std::pair(last_led_, forwards_.settled_term());
     if (again) Unpark();
   }
   member_changes_.OnTurn();
-  NoticeCommittedMembership();
+  membership_.OnTurn();
   core_->TellCommit();
   CarryOutAll(now);
   SendIfDue(now);
   ApplyIfDue(now);
   ReportBacklog();
-  AnswerCommitted();
+  proposals_.AnswerCommitted(*core_);
   NoticeEndOfReplay();
   const raft::Hold before = hold_;
   AnswerReads();
@@ -95,7 +94,7 @@ Replica::Time Replica::NextDeadline() const {
 
 bool Replica::AwaitsAnyCompletion() const {
   return core_->log().applying() < core_->commit() || core_->log().Installing() ||
-         !confirmed_reads_.empty() || !partial_reads_.empty() || !member_changes_.idle();
+         reads_.await_anything() || !member_changes_.idle();
 }
 
 bool Replica::AwaitsAppended() const { return AwaitsAnyCompletion() || core_->WaitsForOwnDisk(); }
@@ -120,7 +119,7 @@ void Replica::CatchUpTicks(Time now) {
   FollowPreference();
   MeasureStandbys();
   member_changes_.OnTick(now);
-  NoticeRemoval();
+  membership_.OnTick();
 }
 
 // A follower that has just got a snapshot lacks many megabytes of the log. Reading and sending them
@@ -135,20 +134,11 @@ void Replica::PaceCatchUp(Time now) {
 
 // --- Writes -----------------------------------------------------------------------------------
 
-void Replica::FailWrite(store::ApplyCallback& done, Status status) {
-  if (!done) return;
-  ++proposals_failed_;
-  store::ApplyResult result;
-  result.status = std::move(status);
-  store::ApplyCallback callback = std::exchange(done, nullptr);
-  callback(std::move(result));
-}
-
 void Replica::Unpark() {
   // The parked writes are the older ones.
   MoveAll(&waiting_writes_, &parked_writes_);
   waiting_writes_.swap(parked_writes_);
-  MoveAll(&parked_reads_, &waiting_reads_);
+  reads_.Unpark();
 }
 
 // The time for commands that are proposed now; none while a leader can't tell it yet.
@@ -163,7 +153,7 @@ void Replica::RefuseOfOtherTerms() {
   const Term leads_in = core_->role() == raft::Role::kLeader ? core_->term() : Term();
   std::erase_if(waiting_writes_, [&](ReplicaWrite& write) {
     if (write.only_in.none() || write.only_in == leads_in) return false;
-    FailWrite(write.done, ErrNotLeader());
+    failures_.Fail(write.done, ErrNotLeader());
     return true;
   });
 }
@@ -175,7 +165,7 @@ bool Replica::MustWaitForFormerLeader(const std::string& command, Time now) cons
 }
 
 void Replica::DispatchWrites(Time now, uint64_t wall_ms) {
-  SendMissedAgain();
+  if (forwards_.TakeMissed(&parked_writes_)) Unpark();
   RefuseOfOtherTerms();
   ParkBehindEarlierWrites();
   if (WaitsForRound(now) || (waiting_writes_.empty() && forwarded_here_.empty())) return;
@@ -229,12 +219,12 @@ void Replica::ProposeWrites(uint64_t time_ms) {
   const uint32_t level = io_->feature_level();
   while (!waiting_writes_.empty()) {
     if (store::FeatureLevelOf(waiting_writes_.front().command) > level) {
-      FailWrite(waiting_writes_.front().done, ErrMembersTooOld());
+      failures_.Fail(waiting_writes_.front().done, ErrMembersTooOld());
       waiting_writes_.pop_front();
       continue;
     }
     if (IsTooLargeForNow(waiting_writes_.front().command)) {
-      FailWrite(waiting_writes_.front().done, ErrTooManyRequests());
+      failures_.Fail(waiting_writes_.front().done, RefuseForFullLog());
       waiting_writes_.pop_front();
       continue;
     }
@@ -258,38 +248,22 @@ void Replica::ProposeWrites(uint64_t time_ms) {
     for (size_t i = 0; i < payloads.size(); ++i) {
       ReplicaWrite& write = waiting_writes_.front();
       if (first.ok()) {
-        proposed_.push_back(
-            {{first->index + i, first->term}, std::move(write.done), write.deadline});
-        if (write.ends_at_commit) ending_at_commit_.push_back(proposed_.back().position);
+        proposals_.Add({first->index + i, first->term}, &write);
       } else {
-        FailWrite(write.done, ErrTooManyRequests());
+        failures_.Fail(write.done, RefuseForFullLog());
       }
       waiting_writes_.pop_front();
     }
-    if (first.ok()) proposals_ += payloads.size();
+    if (first.ok()) entries_proposed_ += payloads.size();
   }
-}
-
-void Replica::AnswerCommitted() {
-  std::erase_if(ending_at_commit_, [this](const LogPosition& position) {
-    if (position.index > core_->commit()) return false;
-    const auto proposed = std::ranges::find(proposed_, position, &Proposed::position);
-    if (proposed != proposed_.end() && proposed->done && core_->log().Contains(position)) {
-      std::exchange(proposed->done, nullptr)(store::ApplyResult());
-    }
-    return true;
-  });
 }
 
 void Replica::ExpireRequests(Time now) {
-  for (Proposed& proposed : proposed_) {
-    if (proposed.deadline <= now) FailWrite(proposed.done, OutcomeUnknown(ErrTimeout()));
-  }
-  while (!proposed_.empty() && !proposed_.front().done) proposed_.pop_front();
-  ExpireForwards(now);
+  proposals_.Expire(now);
+  forwards_.Expire(now);
   std::erase_if(waiting_writes_, [&](ReplicaWrite& write) {
     if (write.deadline > now) return false;
-    FailWrite(write.done, ErrNoLeader());
+    failures_.Fail(write.done, ErrNoLeader());
     return true;
   });
   std::erase_if(transfers_, [now](const LeadershipTransfer& transfer) {
@@ -298,18 +272,12 @@ void Replica::ExpireRequests(Time now) {
         {Code::kUnavailable, "etcdserver: request timed out, leader transfer took too long"});
     return true;
   });
-  ExpireReads(now);
-}
-
-void Replica::FailDropped(const std::vector<LogPosition>& dropped) {
-  for (const LogPosition& position : dropped) {
-    for (Proposed& proposed : proposed_) {
-      if (proposed.position == position) {
-        FailWrite(proposed.done, ErrDropped());
-      }
-    }
+  // Otherwise NoticeEndOfReplay is about to give them the real reason.
+  if (Refusal().ok()) {
+    ExpireReads(&replay_waiters_, now, ErrCatchingUp());
+    ExpireReads(&leader_waiters_, now, ErrNoLeader());
   }
-  std::erase_if(proposed_, [](const Proposed& proposed) { return !proposed.done; });
+  reads_.Expire(now);
 }
 
 // --- What the core wants done -----------------------------------------------------------------
@@ -343,12 +311,12 @@ void Replica::CarryOut(raft::Output output, Time now) {
     if (output.append->cut) ++log_cuts_;
     io_->Append(*std::move(output.append));
   }
-  if (output.membership) CarryOutMembership(*output.membership);
-  if (!output.dropped.empty()) FailDropped(output.dropped);
+  if (output.membership) membership_.OnInForce(*output.membership);
+  if (!output.dropped.empty()) proposals_.FailDropped(output.dropped);
   if (output.install) CarryOutInstall(*output.install);
-  AnswerCommitted();
+  proposals_.AnswerCommitted(*core_);
   if (output.apply) CarryOutApply(*std::move(output.apply), now);
-  CarryOutReads(output);
+  reads_.OnOutput(output);
   for (const NodeId to : output.snapshots_wanted) {
     io_->SendSnapshot(to, core_->term(), core_->first_index());
   }
@@ -375,21 +343,9 @@ void Replica::CarryOutApply(raft::ApplyTask task, Time now) {
     MoveAll(&task.entries, &batch.entries);
   }
   for (size_t i = first; i < batch.entries.size(); ++i) {
-    const Entry& entry = batch.entries[i];
-    while (!proposed_.empty() && proposed_.front().position.index < entry.index) {
-      // Answered before, by timeout; an unanswered one would have been applied or dropped.
-      RAFTKV_CHECK(!proposed_.front().done, "a waiting write was passed over");
-      proposed_.pop_front();
-    }
-    if (!proposed_.empty() && proposed_.front().position == entry.position()) {
-      if (proposed_.front().done) batch.waiters.emplace_back(i, std::move(proposed_.front().done));
-      proposed_.pop_front();
-    } else if (!forwarded_.empty() && entry.kind == EntryKind::kCommand) {
-      auto node = forwarded_.extract(store::CommandRequestId(entry.bytes()));
-      if (node.empty()) continue;
-      last_found_[node.mapped().connection] = node.mapped().number;
-      batch.waiters.emplace_back(i, std::move(node.mapped().done));
-    }
+    store::ApplyCallback done;
+    if (!proposals_.Take(batch.entries[i], &done)) done = forwards_.Take(batch.entries[i]);
+    if (done) batch.waiters.emplace_back(i, std::move(done));
   }
   SettleForwardsBefore(batch.entries.back().term, now);
   ApplyIfDue(now);
@@ -398,7 +354,7 @@ void Replica::CarryOutApply(raft::ApplyTask task, Time now) {
 // Waking the apply thread costs more than applying a put, so entries wait while no client does.
 void Replica::ApplyIfDue(Time now) {
   if (to_apply_.entries.empty()) return;
-  if (now >= apply_due_ || !to_apply_.waiters.empty() || !confirmed_reads_.empty() ||
+  if (now >= apply_due_ || !to_apply_.waiters.empty() || reads_.await_everything() ||
       io_->is_watched() || !IsSmallBatch(to_apply_.entries)) {
     ApplyNow();
   }
@@ -425,13 +381,13 @@ ReplicaStatus Replica::status() const {
   status.durable = core_->durable_index();
   status.held_by_all = core_->held_by_all();
   status.leader_changes = leader_changes_;
-  status.proposals = proposals_;
-  status.proposals_failed = proposals_failed_;
-  status.proposals_pending = proposed_.size() + forwarded_.size() + parked_writes_.size();
-  status.forwarded = forwards_;
-  status.reads = reads_confirmed_;
+  status.proposals = entries_proposed_;
+  status.proposals_failed = failures_.count();
+  status.proposals_pending = proposals_.size() + forwards_.size() + parked_writes_.size();
+  status.forwarded = forwards_.sent();
+  status.reads = reads_.confirmed_count();
   status.peers = core_->Peers();
-  status.membership = membership_;
+  status.membership = membership_.in_force();
   status.lost_acknowledged = core_->acknowledged().lost();
   status.log_cuts = log_cuts_;
   status.snapshots_installed = snapshots_installed_;
@@ -450,18 +406,12 @@ ReplicaStatus Replica::status() const {
 void Replica::FailEverything() {
   ApplyNow();  // so that a clean stop leaves nothing to replay
   MoveAll(&parked_writes_, &waiting_writes_);
-  for (ReplicaWrite& write : waiting_writes_) FailWrite(write.done, ErrStopped());
-  for (Proposed& proposed : proposed_) FailWrite(proposed.done, OutcomeUnknown(ErrStopped()));
-  for (auto& [id, forwarded] : forwarded_) {
-    FailWrite(forwarded.done, OutcomeUnknown(ErrStopped()));
-  }
-  MoveAll(&parked_reads_, &waiting_reads_);
-  MoveAll(&replay_waiters_, &waiting_reads_);
-  MoveAll(&leader_waiters_, &waiting_reads_);
-  for (auto& [index, read] : partial_reads_) waiting_reads_.push_back(std::move(read));
-  for (auto& [token, reads] : reads_) MoveAll(&reads, &waiting_reads_);
-  for (auto& [index, reads] : confirmed_reads_) MoveAll(&reads, &waiting_reads_);
-  for (ReplicaRead& read : waiting_reads_) read.ready(ErrStopped());
+  for (ReplicaWrite& write : waiting_writes_) failures_.Fail(write.done, ErrStopped());
+  proposals_.FailUpTo(Index(UINT64_MAX), OutcomeUnknown(ErrStopped()));
+  forwards_.FailAll(OutcomeUnknown(ErrStopped()));
+  reads_.FailAll(ErrStopped());
+  MoveAll(&leader_waiters_, &replay_waiters_);
+  for (const ReplicaRead& read : std::exchange(replay_waiters_, {})) read.ready(ErrStopped());
   for (LeadershipTransfer& transfer : transfers_) transfer.done(ErrStopped());
   member_changes_.FailAll(ErrStopped());
 }

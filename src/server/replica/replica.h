@@ -5,18 +5,13 @@
 // on the raft thread (server/loop/raft_loop.h), and the simulator runs the same code.
 #pragma once
 
-#include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <iterator>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
-#include <unordered_map>
 #include <vector>
 
 #include "common/machine/memory_budget.h"
@@ -27,8 +22,13 @@
 #include "server/health/leader_preference.h"
 #include "server/replica/commit_times.h"
 #include "server/replica/election_story.h"
+#include "server/replica/forwards.h"
 #include "server/replica/member_changes.h"
+#include "server/replica/membership_notices.h"
+#include "server/replica/pending_reads.h"
+#include "server/replica/proposals.h"
 #include "server/replica/replica_io.h"
+#include "server/replica/requests.h"
 #include "server/replica/round_pacer.h"
 #include "server/replica/send_pacer.h"
 #include "server/replica/succession.h"
@@ -48,6 +48,7 @@ struct ReplicaOptions {
   uint32_t election_ticks = 10;  // as in raft::Options
   // If so, the member begins with Hold::kCampaign, for a few seconds or until SetHold is called.
   bool awaits_backup = false;
+  const MemoryBudget* memory = StandaloneBudget();  // takes note of refusals
 };
 
 // Says how far a standby is behind its leader.
@@ -94,46 +95,6 @@ struct ReplicaStatus {
   TermTimes term_times;
 };
 
-// Holds a client's write: an encoded command, and the function that receives its result. `done` is
-// called exactly once.
-struct ReplicaWrite {
-  uint64_t id = 0;  // store::CommandRequestId
-  std::string command;
-  store::ApplyCallback done;
-  std::chrono::steady_clock::time_point deadline;
-  // The term in which this node must lead to propose the write. If it is set, the write is never
-  // forwarded, and `done` gets ErrNotLeader unless this node leads in that term. If it is none, any
-  // leader may propose the write.
-  Term only_in = {};
-  // If set, `done` gets OK and no response as soon as the write is committed. Needs `only_in`.
-  bool ends_at_commit = false;
-  // Is set when nobody waits for the result any more. It is valid until `done` is called, or null.
-  const std::atomic<bool>* client_left = nullptr;
-  // The writes of one connection enter the log in the order in which they came, or not at all.
-  // 0: its order does not matter.
-  uint64_t connection = 0;
-};
-
-// Says which of the committed entries must be applied here before a read is ready.
-enum class ReadNeeds : uint8_t {
-  kEverything,
-  // This is for probes. A member that has replayed its log, is healthy, and is only busy for a
-  // while needs none of them. Any other member needs all.
-  kReadiness,
-  kSettings,  // all but changes of keys and leases
-  kRights,    // changes of users, roles and authentication
-  kNothing,   // the read only proves that the leader has a quorum
-};
-
-// Holds a client's linearizable read. `ready` is called exactly once, with OK when the applied
-// state may be read.
-struct ReplicaRead {
-  std::function<void(Status)> ready;
-  std::chrono::steady_clock::time_point deadline;
-  size_t count = 1;  // of the clients' reads that wait for it
-  ReadNeeds needs = ReadNeeds::kEverything;
-};
-
 struct LeadershipTransfer {
   NodeId target;  // none: the most caught-up member
   std::function<void(Status)> done;
@@ -158,7 +119,7 @@ class Replica {
 
   // --- Clients and the operator. ---
   void Write(ReplicaWrite write) { waiting_writes_.push_back(std::move(write)); }
-  void Read(ReplicaRead read) { waiting_reads_.push_back(std::move(read)); }
+  void Read(ReplicaRead read) { reads_.Add(std::move(read)); }
   // Calls `read.ready` once has_replayed() is true, or with ErrCatchingUp at the deadline.
   // If it `requires_leader`, it first waits while awaits_first_leader(), and may get ErrNoLeader.
   void AwaitStart(ReplicaRead read, bool requires_leader) {
@@ -188,8 +149,7 @@ class Replica {
   // These two are as in Succession.
   bool OnStreamEnded(NodeId peer) { return succession_.OnStreamEnded(peer); }
   void OnPeerGone(NodeId peer) { succession_.OnPeerGone(peer); }
-  // Reports that the leader of `term` takes writes that are bound to a term. Older versions don't.
-  void OnLeaderTakesBoundWrites(Term term) { binding_term_ = std::max(binding_term_, term); }
+  void OnLeaderTakesBoundWrites(Term term) { forwards_.OnLeaderTakesBoundWrites(term); }
   // Takes writes that the node `from` forwarded for its clients (see ReplicaIo::Forward).
   void OnForward(NodeId from, Term bound_to, std::vector<std::string> commands) {
     forwarded_here_.push_back({from, bound_to, std::move(commands)});
@@ -242,38 +202,12 @@ class Replica {
   static constexpr size_t kProposeCommandsMax = 512;
   static constexpr size_t kProposeBytesMax = 1u << 20;
 
-  // Holds a client write that this node has proposed. Such writes are kept in log order.
-  struct Proposed {
-    LogPosition position;
-    store::ApplyCallback done;  // null once answered
-    Time deadline;
-  };
-  // Holds a client write that was forwarded to the leader. It is found again by its request id when
-  // it is applied on this node.
-  struct Forwarded {
-    store::ApplyCallback done;
-    Time deadline;
-    Term sent_in;
-    Term bound_to;        // the same, or none if the leader runs an older version
-    std::string command;  // kept until the outcome is known, to send it again
-    uint64_t connection = 0;
-    uint64_t number = 0;     // forwards are numbered as they are sent
-    bool is_missed = false;  // this attempt can never be applied
-  };
-
   // Holds writes that a follower has forwarded to this node, until they are proposed.
   struct ForwardedHere {
     NodeId from;
     Term bound_to;
     std::vector<std::string> commands;
   };
-
-  template <typename Queue>
-  static void MoveAll(Queue* from, Queue* to) {
-    to->insert(to->end(), std::make_move_iterator(from->begin()),
-               std::make_move_iterator(from->end()));
-    from->clear();
-  }
 
   // In replica.cc: writes, and the order in which everything is done.
   void CarryOutAll(Time now);
@@ -283,7 +217,6 @@ class Replica {
   void ApplyIfDue(Time now);
   void ApplyNow();
   void ReportBacklog();
-  void AnswerCommitted();
   bool AwaitsAnyCompletion() const;
   void CatchUpTicks(Time now);
   void PaceCatchUp(Time now);
@@ -300,28 +233,23 @@ class Replica {
            core_->log().held_bytes() > uncommitted_share_;
   }
   void ExpireRequests(Time now);
-  static Status ErrDropped() { return {Code::kDropped, "etcdserver: leader changed"}; }
-  void FailDropped(const std::vector<LogPosition>& dropped);
-  void FailWrite(store::ApplyCallback& done, Status status);
+  Status RefuseForFullLog() const {
+    return options_.memory->refusals().Refuse(Limit::kLog, options_.memory->Culprit());
+  }
 
   // In replica_forwards.cc.
   void ForwardWrites(NodeId leader);
   void ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> time_ms, Time now);
   void SettleForwardsBefore(Term term, Time now);
-  void SendMissedAgain();
   void ParkBehindEarlierWrites();
-  void ExpireForwards(Time now);
 
   // In replica_reads.cc.
-  void DispatchReads();
   void AnswerReads();
   bool HasAppliedEnough(ReadNeeds needs, Index applied) const;
   bool IsOnlyBusy() const;
   bool IsSoleVoter() const;
   bool IsAlone() const;
   void NoticeEndOfReplay();
-  void ExpireReads(Time now);
-  void CarryOutReads(const raft::Output& output);
 
   // In replica_holds.cc.
   void FollowHold(Time now);
@@ -346,9 +274,6 @@ class Replica {
   // In replica_members.cc: rare events.
   void CarryOutRole(const raft::RoleChange& change);
   void CarryOutInstall(const raft::SnapshotMeta& snapshot);
-  void CarryOutMembership(const Membership& membership);
-  void NoticeCommittedMembership();
-  void NoticeRemoval();
 
   const ReplicaOptions options_;
   const std::unique_ptr<raft::Core> core_;
@@ -389,25 +314,15 @@ class Replica {
   std::deque<ReplicaWrite> waiting_writes_;
   std::deque<ReplicaWrite> parked_writes_;
   std::vector<ForwardedHere> forwarded_here_;
-  std::deque<Proposed> proposed_;
-  std::vector<LogPosition> ending_at_commit_;  // among proposed_
-  std::map<uint64_t, Forwarded> forwarded_;
-  bool has_missed_forwards_ = false;
-  // For each connection, the number of its last forward that was found in the log, while older ones wait.
-  std::unordered_map<uint64_t, uint64_t> last_found_;
-  Term binding_term_;  // see OnLeaderTakesBoundWrites
-  Term settled_term_;  // of the last entry that was handed out to be applied
-  std::vector<ReplicaRead> waiting_reads_;
-  std::vector<ReplicaRead> parked_reads_;
-  std::map<raft::ReadToken, std::vector<ReplicaRead>> reads_;
-  std::multimap<Index, std::vector<ReplicaRead>> confirmed_reads_;  // until that index is applied
-  // Confirmed reads that may be ready before their read index is applied.
-  std::vector<std::pair<Index, ReplicaRead>> partial_reads_;
+  WriteFailures failures_;
+  Proposals proposals_{&failures_};
+  Forwards forwards_{core_.get(), &failures_};
+  PendingReads reads_{core_.get()};
+
   std::vector<LeadershipTransfer> transfers_;
   MemberChanges member_changes_;
-  std::shared_ptr<const Membership> membership_;
-  bool commit_reported_ = false;  // whether membership_ was reported as committed
-  uint32_t ticks_since_removed_ = 0;
+  MembershipNotices membership_{core_.get(), io_};
+
   HealthJudge judge_{core_->id(), options_.tick, (options_.tick * options_.election_ticks)};
   LeaderPreference preference_{core_->id(), judge_.limits()};
   CommitTimes commit_times_;
@@ -417,10 +332,7 @@ class Replica {
   uint64_t snapshots_installed_ = 0;
   uint64_t leader_changes_ = 0;
   uint64_t uncommitted_share_ = UINT64_MAX;  // in bytes; FitTo sets it
-  uint64_t proposals_ = 0;
-  uint64_t proposals_failed_ = 0;
-  uint64_t forwards_ = 0;
-  uint64_t reads_confirmed_ = 0;
+  uint64_t entries_proposed_ = 0;
 };
 
 }  // namespace raftkv::server

@@ -1,8 +1,6 @@
-// Writes that a follower forwards to the leader. Each attempt is bound to one term, so that its fate
-// is known once a later term has committed (docs/internals/durability.md).
+// A replica's part in forwarding: it sends writes to the leader, or as the leader proposes those of
+// its followers.
 #include <algorithm>
-#include <functional>
-#include <map>
 #include <unordered_set>
 #include <utility>
 
@@ -16,7 +14,6 @@
 namespace raftkv::server {
 
 void Replica::ForwardWrites(NodeId leader) {
-  const Term bound_to = binding_term_ == core_->term() ? binding_term_ : Term();
   // In pieces: all that waited for a leader may be more than a link takes at once.
   while (!waiting_writes_.empty()) {
     const size_t most = std::min(waiting_writes_.size(), kProposeCommandsMax);
@@ -26,12 +23,9 @@ void Replica::ForwardWrites(NodeId leader) {
       commands.push_back(waiting_writes_[commands.size()].command);
     }
     const size_t taken = commands.size();
-    if (!io_->Forward(leader, bound_to, std::move(commands))) return;  // parked
-    for (size_t i = 0; i < taken; ++i, waiting_writes_.pop_front()) {
-      ReplicaWrite& write = waiting_writes_.front();
-      forwarded_[write.id] = {std::move(write.done),    write.deadline,   core_->term(), bound_to,
-                              std::move(write.command), write.connection, ++forwards_};
-    }
+    if (!io_->Forward(leader, forwards_.bound_to(), std::move(commands))) return;  // parked
+    for (size_t i = 0; i < taken; ++i, waiting_writes_.pop_front())
+      forwards_.Add(std::move(waiting_writes_.front()));
   }
 }
 
@@ -83,75 +77,21 @@ void Replica::ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> 
     return;
   }
   pacer_.OnForwarded(from, first->index + (payloads.size() - 1));
-  proposals_ += payloads.size();
+  entries_proposed_ += payloads.size();
 }
 
 void Replica::OnForwardRefused(Term bound_to, const std::vector<uint64_t>& request_ids,
                                ForwardRefusal reason) {
   for (const uint64_t id : request_ids) {
-    const auto it = forwarded_.find(id);
-    if (it == forwarded_.end()) continue;
-    // The refusal of an earlier attempt says nothing about the one that is under way.
-    if (it->second.bound_to != bound_to && !Mutated(Mutation::kStaleRefusal)) continue;
-    if (reason == ForwardRefusal::kOverloaded || reason == ForwardRefusal::kInvalid) {
-      FailWrite(forwarded_.extract(it).mapped().done,
-                reason == ForwardRefusal::kInvalid ? ErrMembersTooOld() : ErrTooManyRequests());
-    } else {
-      it->second.is_missed = has_missed_forwards_ = true;
-    }
+    forwards_.OnRefused(id, bound_to,
+                        reason == ForwardRefusal::kInvalid      ? ErrMembersTooOld()
+                        : reason == ForwardRefusal::kOverloaded ? RefuseForFullLog()
+                                                                : Status::Ok());
   }
 }
 
-// Terms never decrease along the log. So what was bound to an earlier term, and has not come before
-// a committed entry of `term`, will never be committed.
 void Replica::SettleForwardsBefore(Term term, Time now) {
-  if (term <= settled_term_) return;
-  settled_term_ = term;
-  for (auto& [id, forwarded] : forwarded_) {
-    if (forwarded.sent_in >= term || forwarded.is_missed) continue;
-    if (forwarded.bound_to.none()) {
-      // An older version would still propose it if it led again. Only its refusal can settle this.
-      forwarded.deadline =
-          std::min(forwarded.deadline, now + options_.tick * options_.election_ticks);
-    } else {
-      forwarded.is_missed = has_missed_forwards_ = true;
-    }
-  }
-}
-
-// A connection's missed writes go again together, once the fate of all its other forwards is known.
-// One that a later write has overtaken fails, because it would now overwrite that.
-void Replica::SendMissedAgain() {
-  if (!std::exchange(has_missed_forwards_, false)) return;
-  std::unordered_set<uint64_t> undecided;
-  for (const auto& [id, forwarded] : forwarded_) {
-    if (!forwarded.is_missed && forwarded.connection != 0) undecided.insert(forwarded.connection);
-  }
-  std::map<uint64_t, uint64_t, std::greater<>> ids_by_number;
-  for (const auto& [id, forwarded] : forwarded_) {
-    if (!forwarded.is_missed) continue;
-    if (undecided.contains(forwarded.connection)) {
-      has_missed_forwards_ = true;
-    } else {
-      ids_by_number.emplace(forwarded.number, id);
-    }
-  }
-  bool has_new_leader = false;
-  for (const auto& [number, id] : ids_by_number) {
-    Forwarded missed = std::move(forwarded_.extract(id).mapped());
-    if (missed.connection != 0 && last_found_[missed.connection] > number) {
-      FailWrite(missed.done, ErrDropped());
-      continue;
-    }
-    has_new_leader |= missed.sent_in != core_->term();
-    parked_writes_.push_front({.id = id,
-                               .command = std::move(missed.command),
-                               .done = std::move(missed.done),
-                               .deadline = missed.deadline,
-                               .connection = missed.connection});
-  }
-  // The same leader would only refuse them again at once.
-  if (has_new_leader) Unpark();
+  forwards_.SettleBefore(term, now + options_.tick * options_.election_ticks);
 }
 
 // Holds back the writes of connections that have an earlier write which may be sent later.
@@ -159,12 +99,7 @@ void Replica::ParkBehindEarlierWrites() {
   if (waiting_writes_.empty() || core_->leader().none()) return;
   std::unordered_set<uint64_t> behind;
   for (const ReplicaWrite& write : parked_writes_) behind.insert(write.connection);
-  if (has_missed_forwards_ || settled_term_ < core_->term()) {
-    for (const auto& [id, forwarded] : forwarded_) {
-      if (forwarded.is_missed || forwarded.sent_in < core_->term())
-        behind.insert(forwarded.connection);
-    }
-  }
+  forwards_.AddUndecided(&behind);
   behind.erase(0);
   if (behind.empty()) return;
   std::erase_if(waiting_writes_, [&](ReplicaWrite& write) {
@@ -172,22 +107,6 @@ void Replica::ParkBehindEarlierWrites() {
     parked_writes_.push_back(std::move(write));
     return true;
   });
-}
-
-void Replica::ExpireForwards(Time now) {
-  uint64_t oldest = UINT64_MAX;
-  for (auto it = forwarded_.begin(); it != forwarded_.end();) {
-    if (it->second.deadline > now) {
-      oldest = std::min(oldest, it->second.number);
-      ++it;
-      continue;
-    }
-    const bool has_same_leader = it->second.sent_in == core_->term() && !core_->leader().none();
-    const Status unknown = OutcomeUnknown(has_same_leader ? ErrTimeout() : ErrTimeoutLeaderFail());
-    FailWrite(it->second.done, it->second.is_missed ? ErrNoLeader() : unknown);
-    it = forwarded_.erase(it);
-  }
-  std::erase_if(last_found_, [oldest](const auto& found) { return found.second < oldest; });
 }
 
 }  // namespace raftkv::server

@@ -7,13 +7,6 @@
 #include "server/replica/replica.h"
 
 namespace raftkv::server {
-namespace {
-
-// A member that was removed goes on for so many ticks: as the leader it must still tell the others
-// that its removal is committed.
-constexpr uint32_t kFarewellTicks = 10;
-
-}  // namespace
 
 void Replica::CarryOutRole(const raft::RoleChange& change) {
   LogInfo("raft role={} term={} leader={:x}", raft::RoleName(change.role), change.term.value(),
@@ -82,38 +75,14 @@ void Replica::CarryOutInstall(const raft::SnapshotMeta& snapshot) {
   // The snapshot may hold these writes, but not their answers. Of those that were sent to the
   // leader it is not even known whether they are in it or come after it.
   const Status unknown = OutcomeUnknown(ErrTimeoutLeaderFail());
-  for (Proposed& proposed : proposed_) {
-    if (proposed.position.index > snapshot.last.index) break;
-    FailWrite(proposed.done, unknown);
-  }
-  std::erase_if(proposed_, [](const Proposed& proposed) { return !proposed.done; });
-  for (auto& [id, forwarded] : forwarded_) FailWrite(forwarded.done, unknown);
-  forwarded_.clear();
+  proposals_.FailUpTo(snapshot.last.index, unknown);
+  forwards_.FailAll(unknown);
   ApplyNow();
   io_->Install(snapshot);
 }
 
 void Replica::ChangeMembers(ConfigChange change, ConfigDone done, Time deadline) {
   member_changes_.Begin(std::move(change), std::move(done), deadline);
-}
-
-void Replica::CarryOutMembership(const Membership& membership) {
-  membership_ = std::make_shared<const Membership>(membership);
-  commit_reported_ = false;
-  LogEvent(EventKind::kMembers, LogLevel::kInfo, "configuration in force: {}",
-           ToString(membership));
-  io_->OnMembershipChange(membership);
-}
-
-void Replica::NoticeCommittedMembership() {
-  if (commit_reported_ || core_->commit() < core_->config_index()) return;
-  commit_reported_ = true;
-  io_->OnMembershipCommitted(*membership_);
-}
-
-void Replica::NoticeRemoval() {
-  if (!member_changes_.RemovedForGood()) return;
-  if (++ticks_since_removed_ == kFarewellTicks) io_->OnRemoved();
 }
 
 }  // namespace raftkv::server

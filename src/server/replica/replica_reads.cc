@@ -1,5 +1,5 @@
-// A replica's linearizable reads: each gets a read index from a quorum, and waits until that index
-// is applied here. After a start, all other calls wait too, for the replay of the log.
+// Decides when a replica's applied state may be read: by a linearizable read, and after a start by
+// any call.
 #include <utility>
 
 #include "common/etcd_errors.h"
@@ -15,33 +15,11 @@ constexpr uint64_t kElectionTimeoutsToWait = 3;
 
 }  // namespace
 
-void Replica::DispatchReads() {
-  if (waiting_reads_.empty()) return;
-  if (LeadsOnHold()) return MoveAll(&waiting_reads_, &parked_reads_);
-  const StatusOr<raft::ReadToken> token = core_->ReadIndex();
-  if (token.ok()) {
-    reads_[*token] = std::exchange(waiting_reads_, {});
-  } else {
-    MoveAll(&waiting_reads_, &parked_reads_);
-  }
-}
-
 // Here and not by the state machine, which would be held up. While a read waits, each batch
 // that was applied is followed by a call of Work.
 void Replica::AnswerReads() {
   const Index applied = Mutated(Mutation::kReadBeforeApply) ? Index(UINT64_MAX) : io_->applied();
-  while (!confirmed_reads_.empty() && confirmed_reads_.begin()->first <= applied) {
-    const auto node = confirmed_reads_.extract(confirmed_reads_.begin());
-    for (const ReplicaRead& read : node.mapped()) read.ready(Status::Ok());
-  }
-  std::erase_if(partial_reads_, [&](const std::pair<Index, ReplicaRead>& each) {
-    const auto& [index, read] = each;
-    // Only a log that has the committed entries can tell which of them the read needs.
-    const bool is_ready =
-        applied >= index || (core_->commit() >= index && HasAppliedEnough(read.needs, applied));
-    if (is_ready) read.ready(Status::Ok());
-    return is_ready;
-  });
+  reads_.Answer(applied, [&](ReadNeeds needs) { return HasAppliedEnough(needs, applied); });
 }
 
 bool Replica::HasAppliedEnough(ReadNeeds needs, Index applied) const {
@@ -104,52 +82,6 @@ void Replica::NoticeEndOfReplay() {
     io_->OnReplayed();
   }
   for (const ReplicaRead& read : std::exchange(replay_waiters_, {})) read.ready(Status::Ok());
-}
-
-void Replica::CarryOutReads(const raft::Output& output) {
-  for (const raft::ReadReady& ready : output.reads) {
-    auto node = reads_.extract(ready.token);
-    if (node.empty()) continue;
-    for (const ReplicaRead& read : node.mapped()) reads_confirmed_ += read.count;
-    std::erase_if(node.mapped(), [&](const ReplicaRead& read) {
-      if (read.needs == ReadNeeds::kEverything) return false;
-      partial_reads_.emplace_back(read.needs == ReadNeeds::kNothing ? Index() : ready.index, read);
-      return true;
-    });
-    if (!node.mapped().empty()) confirmed_reads_.emplace(ready.index, std::move(node.mapped()));
-  }
-  for (const raft::ReadToken token : output.failed_reads) {
-    auto node = reads_.extract(token);
-    if (!node.empty()) MoveAll(&node.mapped(), &parked_reads_);
-  }
-}
-
-void Replica::ExpireReads(Time now) {
-  const auto expire = [now](std::vector<ReplicaRead>* reads, const Status& status) {
-    std::erase_if(*reads, [&](const ReplicaRead& read) {
-      if (read.deadline > now) return false;
-      read.ready(status);
-      return true;
-    });
-    return reads->empty();
-  };
-  // Otherwise NoticeEndOfReplay is about to give them the real reason.
-  if (Refusal().ok()) {
-    expire(&replay_waiters_, ErrCatchingUp());
-    expire(&leader_waiters_, ErrNoLeader());
-  }
-  std::erase_if(partial_reads_, [now](const std::pair<Index, ReplicaRead>& each) {
-    if (each.second.deadline > now) return false;
-    each.second.ready(ErrTimeout());
-    return true;
-  });
-  expire(&waiting_reads_, core_->leader().none() ? ErrNoLeader() : ErrTimeout());
-  // Kept even when nobody waits any more: the core still has the token.
-  for (auto& [token, reads] : reads_) expire(&reads, ErrTimeout());
-  // What a quorum has may be long in coming here: in a snapshot, or behind a partition.
-  for (auto it = confirmed_reads_.begin(); it != confirmed_reads_.end();) {
-    it = expire(&it->second, ErrTimeout()) ? confirmed_reads_.erase(it) : std::next(it);
-  }
 }
 
 }  // namespace raftkv::server

@@ -18,12 +18,13 @@ inline ScanLimits FitScansTo(const MemoryBudget& budget, ScanLimits limits) {
   limits.connection_unsent_bytes_max = std::min(limits.connection_unsent_bytes_max, pool / 4);
   limits.reserve_bytes = std::min(limits.reserve_bytes, pool / 8);
   // A page of 1 MiB must stay short.
-  limits.short_bytes = std::clamp<size_t>(pool / 128 / limits.slice_bytes, 3, limits.short_slices) *
-                       limits.slice_bytes;
-  const size_t places = pool / 8 / limits.short_bytes;
-  limits.short_places = std::clamp<size_t>(places / 2, 2, limits.short_places);
-  limits.long_places = std::clamp<size_t>(places / 2, 2, limits.long_places);
-  limits.connection_places = std::min(limits.connection_places, limits.short_places - 1);
+  const size_t short_slices = std::max<size_t>(pool / 128 / limits.slice_bytes, 3);
+  limits.short_bytes = std::min(short_slices, limits.short_slices) * limits.slice_bytes;
+  const size_t places = std::max<size_t>(pool / 16 / limits.short_bytes, 2);
+  limits.short_places = std::min(limits.short_places, places);
+  limits.long_places = std::min(limits.long_places, places);
+  limits.connection_places =
+      std::min(limits.connection_places, std::max<size_t>(limits.short_places - 1, 1));
   return limits;
 }
 

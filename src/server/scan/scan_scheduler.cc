@@ -102,6 +102,7 @@ bool ScanScheduler::EndSlice(ScanId id, size_t gathered_bytes) {
 }
 
 void ScanScheduler::Requeue(ScanId id) {
+  ++stats_.begun_again;
   LeavePlace(&scans_.at(id));
   Wait(id, kLong);
 }

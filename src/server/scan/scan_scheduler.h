@@ -18,6 +18,7 @@
 #include <map>
 #include <optional>
 
+#include "common/machine/thresholds.h"
 #include "common/shares/share_ledger.h"
 #include "common/status.h"
 #include "store/mvcc/mvcc_view.h"
@@ -26,7 +27,8 @@ namespace raftkv::server {
 
 // docs/use/clients.md states the defaults.
 struct ScanLimits {
-  size_t turns = 1;  // scans that run at the same time
+  size_t try_keys = Threshold(1024, 2);  // a read that meets more begins again as a scan
+  size_t turns = 1;                      // scans that run at the same time
   // A slice ends after this many keys, or this many bytes read or kept.
   size_t slice_keys = 2048;
   size_t slice_bytes = 512 << 10;
@@ -68,6 +70,7 @@ struct ScanStats {
   size_t gathered_bytes = 0;
   size_t unsent_bytes = 0;
   uint64_t slices = 0;  // since the start
+  uint64_t begun_again = 0;
   uint64_t refused = 0;
   // ReadLanes adds these two.
   int64_t last_too_large_s = 0;  // when a read was last refused for its size, in Unix time
@@ -138,6 +141,9 @@ class ScanScheduler {
   }
   // Returns whether `holder` has so little memory that it may use the reserve.
   bool MayBorrowSlice(Holder holder) const;
+
+  // Returns the client that has the most waiting scans, or else the most memory.
+  uint64_t Culprit() const { return (waiting_.total() > 0 ? waiting_ : memory_).Culprit(); }
 
   const ScanStats& stats() const { return stats_; }
 

@@ -86,6 +86,7 @@ Status WatchHub::CheckMemory(Holder holder, size_t bytes) {
       bytes <= budget.HeadroomBytes()) {
     return Status::Ok();
   }
+  budget.refusals().Note(Limit::kWatchMemory, bytes_.Culprit());
   return {Code::kResourceExhausted,
           "raftkv: this node has too many watches for its memory limit of " +
               std::to_string(options_.memory->limit_bytes() >> 20) +
@@ -186,6 +187,7 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
     refusal = "mvcc: duplicate watch ID provided on the WatchStream";
   } else if (!weights_.Admits(stream->holder, weight, options_.watches_max, weights_.total())) {
     refusal = "raftkv: this node has too many watches; use another node, or raise --max-watches";
+    options_.memory->refusals().Note(Limit::kWatches, weights_.Culprit());
     ++refused_;
   } else if (const Status room = CheckMemory(stream->holder, MemoryOfWatch(key_bytes));
              !room.ok()) {

@@ -42,7 +42,7 @@ void Site::Put(Host* host) {
   put.set_key(fmt::format("d{:08}", world_->NewId()));
   // Such values give a table several blocks, so that damage spares most of it.
   put.set_value(cluster->requests.NewNoise(800));
-  cluster->requests.Write(host, store::CommandType::kPut, put, [=, this](const Answer& answer) {
+  cluster->requests.Call(host, kPutCall, put, [=, this](const Answer& answer) {
     if (!answer.status.ok()) return;
     world_->Trace(fmt::format("{} acknowledges write {}", host->name(), answer.request));
     cluster->checker.OnFinished(

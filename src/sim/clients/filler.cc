@@ -50,7 +50,7 @@ void Filler::Tick() {
   if (phase_ != Phase::kCompact) return;
   etcdserverpb::CompactionRequest compaction;
   compaction.set_revision(leader->cluster()->checker.history().revision());
-  Write(leader, store::CommandType::kCompact, compaction);
+  Write(leader, kCompactCall, compaction);
   if (rng_.Percent(30)) hosts_[0]->Defragment();
 }
 
@@ -82,11 +82,10 @@ void Filler::ShrinkDisks() {
   }
 }
 
-void Filler::Write(Host* leader, store::CommandType type,
-                   const google::protobuf::MessageLite& body) {
+void Filler::Write(Host* leader, std::string_view path, const google::protobuf::MessageLite& body) {
   ++unconfirmed_;
-  leader->cluster()->requests.Write(
-      leader, type, body, [this, sent_at = sent_at_](const Answer& answer) {
+  leader->cluster()->requests.Call(
+      leader, path, body, [this, sent_at = sent_at_](const Answer& answer) {
         if (sent_at == sent_at_ &&
             (answer.status.ok() || answer.status.code() == Code::kOutOfRange))
           --unconfirmed_;
@@ -97,7 +96,7 @@ void Filler::Delete(Host* leader, const std::string& folder) {
   etcdserverpb::DeleteRangeRequest request;
   request.set_key(folder + "/");
   request.set_range_end(folder + "0");
-  Write(leader, store::CommandType::kDeleteRange, request);
+  Write(leader, kDeleteCall, request);
 }
 
 void Filler::Fill(Host* leader) {
@@ -124,7 +123,7 @@ void Filler::Fill(Host* leader) {
     }
     bytes += 4 * put->key().size() + put->value().size();
   }
-  Write(leader, store::CommandType::kTxn, txn);
+  Write(leader, kTxnCall, txn);
   if (has_long_history) Delete(leader, "brief");
   if (rng_.Below(60) == 0) hosts_.Any(&rng_)->Defragment();
 }

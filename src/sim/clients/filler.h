@@ -30,7 +30,7 @@ class Filler {
   void AwaitSpace(const Host& leader);
   void Delete(Host* leader, const std::string& folder);
   // Unless all writes of a phase succeed, the phase is repeated.
-  void Write(Host* leader, store::CommandType type, const google::protobuf::MessageLite& body);
+  void Write(Host* leader, std::string_view path, const google::protobuf::MessageLite& body);
   void Enter(Phase phase);
 
   World* const world_;

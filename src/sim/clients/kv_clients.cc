@@ -66,8 +66,8 @@ void KvClients::Compact() {
   compact.set_revision(
       1 + static_cast<int64_t>(rng_->Below(static_cast<uint64_t>(answered_revision_))));
   const uint64_t request = world_->NewId();
-  hosts_.On(leader, world_->Latency(), [this, leader, request, body = compact.SerializeAsString()] {
-    requests_->WriteAs(leader, "root", request, store::CommandType::kCompact, {}, body);
+  hosts_.On(leader, world_->Latency(), [leader, request, body = compact.SerializeAsString()] {
+    leader->node.Call({request, kCompactCall, body});
   });
 }
 
@@ -117,7 +117,7 @@ void KvClients::TakeOperation(Host* host, Client* client, uint64_t request) {
       session.client = "c" + std::to_string(client->number) + "." + std::to_string(client->session);
       session.sequence = client->sequence;
     }
-    store::CommandType type = store::CommandType::kPut;
+    std::string_view path = kPutCall;
     std::string body;
     if (client->kind == Client::Kind::kPut) {
       etcdserverpb::PutRequest put;
@@ -136,7 +136,7 @@ void KvClients::TakeOperation(Host* host, Client* client, uint64_t request) {
       put->set_value(client->value);
       txn.add_failure()->mutable_request_range()->set_key(client->key);
       body = txn.SerializeAsString();
-      type = store::CommandType::kTxn;
+      path = kTxnCall;
     } else if (client->kind == Client::Kind::kPutTwo) {
       etcdserverpb::TxnRequest txn;
       for (const char* other : {"", "b"}) {
@@ -145,17 +145,17 @@ void KvClients::TakeOperation(Host* host, Client* client, uint64_t request) {
         put->set_value(client->value + other);
       }
       body = txn.SerializeAsString();
-      type = store::CommandType::kTxn;
+      path = kTxnCall;
     } else {
       etcdserverpb::DeleteRangeRequest remove;
       remove.set_key(client->key);
       if (client->kind == Client::Kind::kClear) remove.set_range_end("l");
       body = remove.SerializeAsString();
-      type = store::CommandType::kDeleteRange;
+      path = kDeleteCall;
     }
     ++client->proposals;
     const bool leads = host->node.core().role() == raft::Role::kLeader;
-    requests_->WriteAs(host, UserName(client->number), request, type, session, body);
+    host->node.Call({request, path, body, UserName(client->number), session});
     if (leads && world_->on_leader_write) std::exchange(world_->on_leader_write, nullptr)(host);
   }
 }

@@ -57,7 +57,7 @@ void LeaseClients::ActOnLease(LeaseHolder* holder) {
     promises_.erase(holder->id);
     etcdserverpb::LeaseRevokeRequest revoke;
     revoke.set_id(std::exchange(holder->id, 0));
-    WriteForLease(holder, store::CommandType::kLeaseRevoke, revoke,
+    WriteForLease(holder, kRevokeCall, revoke,
                   [this, holder, id = revoke.id()](const Answer& answer) {
                     // A slow clock lets a former leader renew for longer than its successor expects.
                     if (answer.status.ok() && plan_.of(Fault::kSkew) == 0) RenewRevoked(holder, id);
@@ -67,7 +67,7 @@ void LeaseClients::ActOnLease(LeaseHolder* holder) {
     put.set_key("k" + std::to_string(rng_.Below(plan_.keys + 2)));
     put.set_value(requests_->NewValue() + "leased");
     put.set_lease(holder->id);
-    WriteForLease(holder, store::CommandType::kPut, put, [](const Answer&) {});
+    WriteForLease(holder, kPutCall, put, [](const Answer&) {});
   } else {
     Renew(holder, hosts_.Any(&rng_), holder->id);
   }
@@ -77,7 +77,7 @@ void LeaseClients::Grant(LeaseHolder* holder) {
   etcdserverpb::LeaseGrantRequest grant;
   grant.set_id(static_cast<int64_t>(world_->NewId()) * (rng_.Percent(20) ? -1 : 1));
   grant.set_ttl(static_cast<int64_t>(rng_.Between(2, 6)));
-  WriteForLease(holder, store::CommandType::kLeaseGrant, grant,
+  WriteForLease(holder, kGrantCall, grant,
                 [this, holder, grant, asked = world_->now()](const Answer& answer) {
                   if (!answer.status.ok()) return;
                   holder->id = grant.id();
@@ -85,12 +85,12 @@ void LeaseClients::Grant(LeaseHolder* holder) {
                 });
 }
 
-void LeaseClients::WriteForLease(LeaseHolder* holder, store::CommandType type,
+void LeaseClients::WriteForLease(LeaseHolder* holder, std::string_view path,
                                  const google::protobuf::MessageLite& body, Requests::Done done) {
   Host* const host = hosts_.Any(&rng_);
   const uint64_t request = Expect(holder, std::move(done));
-  hosts_.On(host, world_->Latency(), [=, this, bytes = body.SerializeAsString()] {
-    requests_->WriteAs(host, holder->user, request, type, {}, bytes);
+  hosts_.On(host, world_->Latency(), [=, bytes = body.SerializeAsString()] {
+    host->node.Call({request, path, bytes, holder->user});
   });
 }
 

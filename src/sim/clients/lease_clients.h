@@ -46,7 +46,7 @@ class LeaseClients {
   void RenewAtDeposed();
   void Renew(LeaseHolder* holder, Host* host, int64_t id);
   void RenewRevoked(LeaseHolder* holder, int64_t id);
-  void WriteForLease(LeaseHolder* holder, store::CommandType type,
+  void WriteForLease(LeaseHolder* holder, std::string_view path,
                      const google::protobuf::MessageLite& body, Requests::Done done);
   uint64_t Expect(LeaseHolder* holder, Requests::Done done);
   void Promise(int64_t id, uint64_t asked, int64_t ttl_s);

@@ -81,7 +81,7 @@ void ListClients::ChangeKeys() {
   if (leader == nullptr || is_stopped_) return;
   const uint64_t first = rng_.Below(kListedKeys);
   const uint64_t end = std::min(kListedKeys, first + rng_.Between(1, 5));
-  store::CommandType type = store::CommandType::kTxn;
+  std::string_view path = kTxnCall;
   std::string body;
   if (rng_.Percent(65)) {
     etcdserverpb::TxnRequest txn;
@@ -96,10 +96,10 @@ void ListClients::ChangeKeys() {
     remove.set_key(ListedKey(first));
     remove.set_range_end(ListedKey(end));
     body = remove.SerializeAsString();
-    type = store::CommandType::kDeleteRange;
+    path = kDeleteCall;
   }
-  hosts_.On(leader, 0, [this, leader, type, body = std::move(body)] {
-    requests_->WriteAs(leader, "root", world_->NewId(), type, {}, body);
+  hosts_.On(leader, 0, [this, leader, path, body = std::move(body)] {
+    leader->node.Call({world_->NewId(), path, body});
   });
 }
 
@@ -108,6 +108,7 @@ etcdserverpb::RangeRequest ListClients::ChooseRange(int64_t revision) {
   range.set_key(rng_.Percent(50) ? "k" : ListedKey(rng_.Below(kListedKeys / 2)));
   range.set_range_end(rng_.Percent(50) ? std::string(1, '\0')
                                        : ListedKey(rng_.Between(kListedKeys / 2, kListedKeys)));
+  range.set_serializable(rng_.Percent(70));
   if (rng_.Percent(70)) range.set_limit(static_cast<int64_t>(rng_.Between(1, 4)));
   range.set_count_only(rng_.Percent(25));
   range.set_keys_only(rng_.Percent(25));
@@ -121,33 +122,32 @@ void ListClients::List(Host* host) {
   const etcdserverpb::RangeRequest range = ChooseRange(host->node.store().revision());
   const uint64_t request = requests_->Expect([this, host, range](const Answer& answer) {
     asked_.erase(answer.request);
-    TakeAnswer(*host, range, *answer.scan);
+    TakeAnswer(*host, range, answer);
   });
   asked_[request] = {host, host->epoch()};
-  hosts_.On(host, 0, [host, request, range, connection = rng_.Below(3)] {
-    host->node.scans().Add(request, host->node.HolderOf(connection), range);
+  hosts_.On(host, 0, [host, request, range, connection = rng_.Between(1, 3)] {
+    host->node.Call({request, kRangeCall, range.SerializeAsString(), "root", {}, connection});
   });
   if (rng_.Percent(10)) {
     hosts_.On(host, rng_.Below(100 * kMillisecond),
-              [host, request] { host->node.scans().Cancel(request); });
+              [host, request] { host->node.services().front().Cancel(request); });
   }
 }
 
 void ListClients::TakeAnswer(const Host& host, const etcdserverpb::RangeRequest& range,
-                             const ScanResult& result) {
-  counts_.refused += result.was_refused;
-  counts_.cancelled += result.was_cancelled;
-  if (result.was_cancelled || !result.status.ok()) return;
+                             const Answer& answer) {
+  counts_.cancelled += answer.status.code() == Code::kCancelled;
+  etcdserverpb::RangeResponse response;
+  if (!answer.status.ok() || !response.ParseFromString(answer.response)) return;
   if (world_->is_traced()) {
-    world_->Trace(fmt::format("{} counts {} keys for {{{}}}", host.node.name(),
-                              result.response.count(), MessageText(range)));
+    world_->Trace(fmt::format("{} counts {} keys for {{{}}}", host.node.name(), response.count(),
+                              MessageText(range)));
   }
-  if (const std::string wrong = CheckRange(*history_, range, result.response); !wrong.empty()) {
+  if (const std::string wrong = CheckRange(*history_, range, response); !wrong.empty()) {
     throw Violation(host.node.name() + ": " + wrong);
   }
   ++counts_.checked;
-  counts_.overtaken += result.was_overtaken;
-  counts_.begun_again += result.was_begun_again;
+  counts_.overtaken += answer.was_overtaken;
 }
 
 }  // namespace raftkv::sim

@@ -40,8 +40,7 @@ class ListClients {
   void ChangeKeys();
   void List(Host* host);
   etcdserverpb::RangeRequest ChooseRange(int64_t revision);
-  void TakeAnswer(const Host& host, const etcdserverpb::RangeRequest& range,
-                  const ScanResult& result);
+  void TakeAnswer(const Host& host, const etcdserverpb::RangeRequest& range, const Answer& answer);
 
   World* const world_;
   const Hosts& hosts_;

@@ -24,13 +24,9 @@ class Requests {
   // Returns a value that no client has written yet, so that the checker can tell writes apart.
   std::string NewValue() { return "v" + std::to_string(world_->NewId()) + "-"; }
 
-  // Gives a user's write to a node. Call it on that node, through Hosts::On or Host::Do. A write
-  // that the user has no right to make is answered without the log.
-  void WriteAs(Host* host, const std::string& user, uint64_t request, store::CommandType type,
-               const store::SessionRef& session, const std::string& body);
-  // Sends root's write to a member that runs.
-  void Write(Host* host, store::CommandType type, const google::protobuf::MessageLite& body,
-             Done done);
+  // Sends root's call to a member that runs.
+  void Call(Host* host, std::string_view path, const google::protobuf::MessageLite& body,
+            Done done);
   // Returns a new value that can't be compressed.
   std::string NewNoise(size_t bytes);
   // Sends an answer to its client, after a while.

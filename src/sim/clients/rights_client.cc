@@ -95,7 +95,13 @@ void ChangeRights(Host* leader, Requests* requests, Rng* rng) {
   const size_t user = rng->Below(kUsers);
   for (const Change& change :
        is_first ? FirstUsers() : std::vector<Change>{RandomChange(user, rng)}) {
-    requests->Write(leader, store::CommandType::kAuth, change, [](const Answer&) {});
+    // Not through the Auth service, whose keys and salts a seed does not fix.
+    leader->Later(0, [=, request = requests->Expect([](const Answer&) {})] {
+      std::optional<store::Caller> root;
+      if (leader->node.store().auth()->enabled()) root = store::Caller{"root"};
+      leader->node.Write(request, store::EncodeCommand(store::CommandType::kAuth, request, {},
+                                                       change.SerializeAsString(), root));
+    });
   }
   // This write arrives before the change is applied, and is applied after it.
   etcdserverpb::PutRequest put;
@@ -103,8 +109,8 @@ void ChangeRights(Host* leader, Requests* requests, Rng* rng) {
   put.set_value(requests->NewValue());
   if (!leader->runs()) return;
   leader->Later(0, [=] {
-    requests->WriteAs(leader, UserName(user), requests->Expect([](const Answer&) {}),
-                      store::CommandType::kPut, {}, put.SerializeAsString());
+    leader->node.Call({requests->Expect([](const Answer&) {}), kPutCall, put.SerializeAsString(),
+                       UserName(user)});
   });
 }
 

@@ -58,9 +58,8 @@ void WatchClients::SendRequests(WatchClient* client,
     client->requests.push_back(std::move(request));
     hosts_.On(client->host, world_->Latency(), [client, stream = client->stream] {
       if (client->stream != stream) return;
-      WatchService& watches = client->host->node.watches();
-      if (!std::exchange(client->is_open, true)) watches.Open(stream);
-      watches.Request(stream, std::move(client->requests.front()));
+      client->host->node.services().front().Watch(
+          stream, client->requests.front(), /*is_first=*/!std::exchange(client->is_open, true));
       client->requests.pop_front();
     });
   }
@@ -92,7 +91,7 @@ void WatchClients::TakeOutput(Host* host, WatchOutput output) {
     }
     SendRequests(client, client->watcher.Take(response, RevisionOf(hosts_, *client->host)));
   });
-  hosts_.On(host, delay, [host, stream] { host->node.watches().OnWritten(stream); });
+  hosts_.On(host, delay, [host, stream] { host->node.services().front().OnWritten(stream); });
 }
 
 void WatchClients::ActOnWatches(WatchClient* client) {
@@ -111,8 +110,9 @@ void WatchClients::ActOnWatches(WatchClient* client) {
     return;
   }
   if (rng_.Percent(5)) {
-    hosts_.On(host, world_->Latency(),
-              [host, stream = client->stream] { host->node.watches().Close(stream); });
+    hosts_.On(host, world_->Latency(), [host, stream = client->stream] {
+      host->node.services().front().CloseWatches(stream);
+    });
     Connect(client);
     return;
   }

@@ -52,12 +52,21 @@ void Threads::AfterRun() {
            [has_much_data](SimNode& node) {
              if (node.HasCompactionWork()) node.CompactSome(has_much_data ? 20 : 10);
            });
-  Schedule(kWatches, node_.watches().HasWork(), kMillisecond, &SimNode::WorkOnWatches);
-  Schedule(kPastEvents, node_.watches().HasReads(), 20 * kMillisecond, &SimNode::ReadForWatches);
-  Schedule(kLeases, node_.HasLeaseWork(), kMillisecond, &SimNode::WorkOnLeases);
+  Services* const services = &node_.services();
+  // Now and then the hub lags, so that requests for progress reach it when the store is ahead.
+  Schedule(kWatches, services->watches().has_mail(), (rng_.Percent(10) ? 50 : 1) * kMillisecond,
+           [services](SimNode&) { services->watches().Step(); });
+  Schedule(kLeases, services->leases().has_mail(), kMillisecond / 2,
+           [services](SimNode&) { services->leases().Step(); });
+  const auto run = [&](Task task, SimWorkers::Kind kind, uint64_t delay_max_us) {
+    Schedule(task, services->workers().Has(kind), delay_max_us,
+             [services, kind](SimNode&) { services->workers().Run(kind); });
+  };
+  run(kLoop, SimWorkers::kLoop, 200);
+  run(kReaders, SimWorkers::kReaders, kMillisecond);
+  run(kSlowWork, SimWorkers::kSlow, 20 * kMillisecond);
   // Slices are far apart, so that writes, compactions, snapshots and crashes come between them.
-  Schedule(kScans, node_.scans().HasWork(), (rng_.Percent(3) ? 1000 : 30) * kMillisecond,
-           &SimNode::WorkOnScans);
+  run(kScans, SimWorkers::kPausing, (rng_.Percent(3) ? 1000 : 30) * kMillisecond);
   ScheduleWake();
 }
 

@@ -27,8 +27,10 @@ class Threads final : public Scheduler {
     kLeftovers,
     kCompaction,
     kWatches,
-    kPastEvents,
     kLeases,
+    kLoop,
+    kReaders,
+    kSlowWork,
     kScans,
     kTasks
   };

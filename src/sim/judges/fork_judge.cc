@@ -50,7 +50,7 @@ void ForkJudge::Put(Host* host) {
     CheckHas(host, floor.keys, "which is in the backup, but takes writes");
     ReadAtOthers(*host, key);
   };
-  host->cluster()->requests.Write(host, store::CommandType::kPut, put, judge);
+  host->cluster()->requests.Call(host, kPutCall, put, judge);
 }
 
 // Whoever follows the same leader must see the write.

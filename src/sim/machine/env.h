@@ -16,6 +16,8 @@
 
 namespace raftkv::sim {
 
+class SimWorkers;
+
 // An environment belongs to one node and stays the same when the node restarts. All calls come from
 // the simulator's thread.
 //
@@ -33,6 +35,9 @@ class SimEnv : public rocksdb::EnvWrapper {
   const char* Name() const override { return "SimEnv"; }
 
   uint64_t Random() { return rng_.Next(); }
+  const SimClock& clock() const { return *clock_; }
+
+  SimWorkers* workers = nullptr;  // null unless the node runs
   bool HasWork() const { return !jobs_.empty(); }
   // Runs one piece of background work, chosen by the seed. Returns false if there is none.
   bool RunOne();

@@ -14,6 +14,8 @@
 //   has nothing to write meets an I/O error there are none, and Debian's build then ends the
 //   program (RocksDbFactsDeathTest);
 // - an OPTIONS file is not parsed again after it is written, which would take a seventh of a run;
+// - the standard library's clocks are the node's;
+// - a WorkerPool leaves its work to SimWorkers, and a timed wait in such work lets other threads run;
 // - random ids follow from the seed;
 // - a failed check ends the node, not the program.
 // On other threads, and outside a SimEnv::Scope, everything is as usual.
@@ -23,6 +25,7 @@
 #include <pthread.h>
 
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <functional>
@@ -34,8 +37,10 @@
 
 #include "common/check.h"
 #include "common/random_id.h"
+#include "common/worker_pool.h"
 #include "sim/machine/env.h"
 #include "sim/machine/seams.h"
+#include "sim/machine/workers.h"
 
 namespace {
 
@@ -56,6 +61,14 @@ bool RunInsteadOfWaiting(pthread_mutex_t* mutex) {
   const bool ran = env->RunOne();
   pthread_mutex_lock(mutex);
   return ran;
+}
+
+std::chrono::nanoseconds ReadClock(clockid_t clock, uint64_t raftkv::sim::SimClock::* simulated) {
+  if (const raftkv::sim::SimEnv* const env = raftkv::sim::SimEnv::Current())
+    return std::chrono::microseconds(env->clock().*simulated);
+  timespec now{};
+  clock_gettime(clock, &now);
+  return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
 }
 
 // No thread has it; the threads it stands for have ended.
@@ -100,6 +113,14 @@ void operator delete[](void* array) noexcept { FreeArray(array); }
 void operator delete[](void* array, size_t) noexcept { FreeArray(array); }
 #endif
 
+std::chrono::steady_clock::time_point std::chrono::steady_clock::now() noexcept {
+  return time_point(ReadClock(CLOCK_MONOTONIC, &raftkv::sim::SimClock::steady));
+}
+
+std::chrono::system_clock::time_point std::chrono::system_clock::now() noexcept {
+  return time_point(ReadClock(CLOCK_REALTIME, &raftkv::sim::SimClock::micros));
+}
+
 extern "C" {
 
 int pthread_cond_wait(pthread_cond_t* condition, pthread_mutex_t* mutex) {
@@ -123,6 +144,20 @@ int pthread_cond_timedwait(pthread_cond_t* condition, pthread_mutex_t* mutex,
     return real(condition, mutex, until);
   }
   return RunInsteadOfWaiting(mutex) ? 0 : ETIMEDOUT;
+}
+
+int pthread_cond_clockwait(pthread_cond_t* condition, pthread_mutex_t* mutex, clockid_t clock,
+                           const struct timespec* until) {
+  if (!raftkv::sim::SimWorkers::CanPause()) {
+    static const auto real =
+        Real<int (*)(pthread_cond_t*, pthread_mutex_t*, clockid_t, const struct timespec*)>(
+            "pthread_cond_clockwait");
+    return real(condition, mutex, clock, until);
+  }
+  pthread_mutex_unlock(mutex);
+  raftkv::sim::SimWorkers::Pause();
+  pthread_mutex_lock(mutex);
+  return 0;
 }
 
 int pthread_create(pthread_t* thread, const pthread_attr_t* attributes, void* (*run)(void*),
@@ -208,6 +243,21 @@ void CheckFailed(const char* file, int line, const char* condition, const std::s
       where + ":" + std::to_string(line) + ": check failed: " + condition + ": " + message,
       of_core);
 }
+
+WorkerPool::WorkerPool(size_t threads, const char* name, std::chrono::milliseconds idle_max)
+    : threads_max_(threads), name_(name), idle_max_(idle_max) {}
+WorkerPool::~WorkerPool() = default;
+void WorkerPool::Stop() {}
+size_t WorkerPool::queue_depth() const { return 0; }
+size_t WorkerPool::threads() const { return 0; }
+
+void WorkerPool::Post(std::function<void()> work) {
+  const sim::SimEnv* const env = sim::SimEnv::Current();
+  RAFTKV_CHECK(env != nullptr && env->workers != nullptr, "only a node that runs has workers");
+  env->workers->Post(sim::SimWorkers::KindOf(name_), std::move(work));
+}
+
+void WorkerPool::BetweenSteps() { sim::SimWorkers::Pause(); }
 
 uint64_t RandomId() {
   sim::SimEnv* const env = sim::SimEnv::Current();

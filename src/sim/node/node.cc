@@ -9,6 +9,7 @@
 #include "common/etcd_errors.h"
 #include "common/mutation.h"
 #include "datadir/open.h"
+#include "sim/judges/bad_table.h"
 #include "sim/machine/seams.h"
 #include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
@@ -24,18 +25,6 @@ namespace {
 
 // Batches end at multiples of this, so that nodes can be compared at the same positions.
 constexpr uint64_t kCompareEvery = 64;
-
-int64_t RevisionOf(const store::ApplyResult& result) {
-  return std::visit(
-      [](const auto& response) -> int64_t {
-        if constexpr (requires { response.header(); }) {
-          return response.header().revision();
-        } else {
-          return 0;
-        }
-      },
-      result.response);
-}
 
 uint64_t KeysChangedBy(const store::ApplyResult& result) {
   if (const auto* removed = std::get_if<etcdserverpb::DeleteRangeResponse>(&result.response)) {
@@ -74,8 +63,7 @@ SimNode::SimNode(NodeId id, const NodeOptions& options, uint64_t seed)
 
 SimNode::~SimNode() {
   const SimEnv::Scope scope(&env_);
-  disk_.Kill();
-  process_.reset();
+  EndProcess();
 }
 
 Status SimNode::CheckLogIsDurable(store::Engine* engine) const {
@@ -117,8 +105,6 @@ Status SimNode::Recover(Process* process) {
   RAFTKV_RETURN_IF_ERROR(
       datadir::BeginRun(process->engine.get(), {kDirectory, &env_}, clock_.micros, &recovered));
   if (writes) observer_->OnSynced(*this, CheckLogIsDurable(process->engine.get()));
-  process->watches =
-      std::make_unique<WatchService>(options_.watch, recovered.kv_store.get(), rng_.Next());
   raft::Options raft = options_.raft;
   raft.id = id_;
   raft.random = rng_.Next() | 1;
@@ -129,15 +115,14 @@ Status SimNode::Recover(Process* process) {
   state.hard_state.commit = process->commit_note.commit();
   server::ReplicaOptions replica = options_.replica;
   replica.election_ticks = raft.election_ticks;
-  process->shares = std::make_unique<server::RequestShares>(
-      options_.requests, std::chrono::microseconds(options_.request_timeout_us),
-      StandaloneBudget());
   process->replica = std::make_unique<server::Replica>(
       replica, std::make_unique<raft::Core>(raft, state, *recovered.log_store, Rng(rng_.Next())),
       recovered.summary, static_cast<server::ReplicaIo*>(this));
-  process->leases = std::make_unique<LeaseService>(options_.lease, recovered.kv_store.get(),
-                                                   process->replica.get(), rng_.Next());
-  process->scans = std::make_unique<ScanService>(options_.scans, recovered.kv_store.get(), &env_);
+  process->services =
+      std::make_unique<Services>(this, process->replica.get(), recovered.kv_store.get(),
+                                 rng_.Next(), [this](NodeId to, const peer::v1::Frame& frame) {
+                                   process_->outbox.push_back({id_, to, frame});
+                                 });
   return Status::Ok();
 }
 
@@ -153,10 +138,16 @@ Status SimNode::Open(std::shared_ptr<datadir::Directory> directory, NodeObserver
   return Status::Ok();
 }
 
+void SimNode::EndProcess() {
+  disk_.Kill();
+  ended_counts_ = admission_counts();
+  if (up()) process_->services.reset();  // it still posts mail
+  process_.reset();
+}
+
 void SimNode::Crash(CrashKind kind) {
   const SimEnv::Scope scope(&env_);
-  disk_.Kill();
-  process_.reset();
+  EndProcess();
   if (kind != CrashKind::kProcess) ++unsynced_losses_;
   disk_.Restart(kind);
 }
@@ -173,23 +164,13 @@ server::Replica::Time SimNode::Deadline() const {
 
 uint64_t SimNode::wake_at() const {
   if (!process_->mail.empty()) return clock_.steady;
-  const auto at = std::min({process_->replica->NextDeadline(), process_->watches->NextDeadline(),
-                            process_->leases->NextDeadline()})
+  const auto at = std::min(process_->replica->NextDeadline(), process_->services->next_wake())
                       .time_since_epoch();
   return static_cast<uint64_t>(std::chrono::ceil<std::chrono::microseconds>(at).count());
 }
 
-void SimNode::PassWrites() {
-  server::RequestShares& shares = *process_->shares;
-  shares.OnBacklog(core().last_index() - std::min(core().applied(), core().last_index()));
-  if (!shares.has_waiting_writes()) return;
-  for (const server::ReplicaWrite& write : shares.TakeExpired(SteadyNow()))
-    write.done({.status = ErrTimeout()});
-  while (auto write = shares.NextWrite(SteadyNow())) process_->replica->Write(*std::move(write));
-}
-
 void SimNode::Work() {
-  PassWrites();
+  services().BeforeTurn();
   process_->replica->Work(SteadyNow(), clock_.micros / 1000);
   if (options_.is_timed) return;
   core().CheckInvariants();
@@ -204,15 +185,19 @@ void SimNode::AfterInput() {
   Work();
 }
 
-void SimNode::Wake() {
-  const SimEnv::Scope scope(&env_);
+void SimNode::TakeMail() {
   for (const auto& work : std::exchange(process_->mail, {})) {
     work(*process_->replica);
     AfterInput();
   }
+}
+
+void SimNode::Wake() {
+  const SimEnv::Scope scope(&env_);
+  services().Wake(SteadyNow());
+  AfterCall();
   Work();
-  if (SteadyNow() >= process_->watches->NextDeadline()) process_->watches->Work(SteadyNow());
-  if (SteadyNow() >= process_->leases->NextDeadline()) WorkOnLeases();
+  if (options_.is_timed) AfterCall();
 }
 
 void SimNode::Receive(Packet packet) {
@@ -231,9 +216,8 @@ void SimNode::Receive(Packet packet) {
     replica.OnHealthNote(packet.from, *note);
   } else if (const auto* notes = std::get_if<peer::v1::Notes>(&packet.body)) {
     return listener_->OnNotes(packet.from, *notes);
-  } else if (auto* leases = std::get_if<LeaseFrame>(&packet.body)) {
-    process_->leases->OnFrame(packet.from, std::move(*leases));
-    return;
+  } else if (auto* leases = std::get_if<peer::v1::Frame>(&packet.body)) {
+    return services().leases().OnFrame(packet.from, std::move(*leases));
   }
   AfterInput();
 }
@@ -248,9 +232,7 @@ void SimNode::Send(const std::vector<raft::Message>& messages) {
 // Now and then the stream to the leader is down, and the sender knows.
 bool SimNode::Forward(NodeId leader, Term bound_to, std::vector<std::string> commands) {
   if (!options_.is_timed && rng_.Percent(10)) return false;
-  for (const std::string& command : commands) {
-    if (bound_to.none()) process_->unbound_writes.insert(store::CommandRequestId(command));
-  }
+  process_->has_unbound_writes |= bound_to.none();
   process_->outbox.push_back({id_, leader, ForwardedWrites{bound_to, std::move(commands)}});
   return true;
 }
@@ -260,91 +242,10 @@ void SimNode::RefuseForward(NodeId to, Term bound_to, const std::vector<uint64_t
   process_->outbox.push_back({id_, to, RefusedWrites{bound_to, request_ids, reason}});
 }
 
-void SimNode::GiveResult(uint64_t request, const store::ApplyResult& result) {
-  Answer answer;
-  answer.request = request;
-  answer.status = result.status;
-  answer.revision = RevisionOf(result);
-  if (const auto* txn = std::get_if<etcdserverpb::TxnResponse>(&result.response);
-      txn != nullptr && txn->responses_size() > 0) {
-    answer.succeeded = txn->succeeded();
-    const auto& read = txn->responses(0).response_range();
-    if (read.kvs_size() > 0) answer.value = read.kvs(0).value();
-  }
-  process_->answers.push_back(std::move(answer));
-}
-
-void SimNode::RefuseForLoad(uint64_t request) {
-  ++requests_refused_;
-  process_->answers.push_back({.request = request, .status = ErrTooManyRequests()});
-}
-
-void SimNode::Write(uint64_t request, std::string command) {
-  if (RefuseIfStuck(request)) return;
-  const SimEnv::Scope scope(&env_);
-  server::ReplicaWrite write;
-  write.id = store::CommandRequestId(command);
-  write.command = std::move(command);
-  write.deadline = Deadline();
-  const auto type = store::DecodeCommand(write.command)->type;
-  server::RequestShares* const shares = process_->shares.get();
-  const auto claim = server::Claim::ForWrite(type, HolderOf(1 + request % kConnections));
-  const auto ticket =
-      shares->AdmitWrite(server::RequestShares::TakeMemory(StandaloneBudget(), claim, write));
-  if (!ticket) return RefuseForLoad(request);
-  write.done = [this, request, shares, ticket, id = write.id, process = &*process_,
-                number = ++process_->writes_taken](store::ApplyResult&& result) {
-    const bool is_unbound = process->unbound_writes.erase(id) > 0;
-    if (result.status.ok() && ticket->claim.kind == server::Claim::kClient) {
-      uint64_t& last = process->last_write_applied[ticket->claim.holder.connection];
-      if (last > number && !is_unbound) observer_->OnOvertaken(*this, request);
-      last = std::max(last, number);
-    }
-    shares->EndWrite(*ticket, /*has_failed=*/!result.status.ok(), SteadyNow());
-    GiveResult(request, result);
-  };
-  if (shares->BeginOrKeep(*ticket, &write, SteadyNow())) {
-    process_->replica->Write(std::move(write));
-  } else {
-    ++writes_delayed_;
-  }
-  AfterInput();
-}
-
-void SimNode::ReadKey(uint64_t request, std::string key) {
-  if (RefuseIfStuck(request)) return;
-  server::RequestShares* const shares = process_->shares.get();
-  const auto ticket = shares->AdmitRead({server::Claim::kClient, HolderOf(request % kConnections)});
-  if (!ticket) return RefuseForLoad(request);
-  ReadBarrier([this, request, shares, ticket, key = std::move(key)](const Status& status) {
-    shares->EndRead(*ticket);
-    if (status.ok()) {
-      GiveValue(request, key);
-    } else {
-      process_->answers.push_back({.request = request, .status = status});
-    }
-  });
-}
-
 void SimNode::ReadBarrier(std::function<void(Status)> ready) {
   const SimEnv::Scope scope(&env_);
   process_->replica->Read({std::move(ready), Deadline()});
   AfterInput();
-}
-
-void SimNode::GiveValue(uint64_t request, const std::string& key) {
-  etcdserverpb::RangeRequest range;
-  range.set_key(key);
-  // As a node does.
-  auto in_memory = store().GetInMemory(range);
-  const StatusOr<etcdserverpb::RangeResponse> response =
-      in_memory ? *std::move(in_memory) : store().Range(range);
-  OrFail(response.status());
-  Answer answer;
-  answer.request = request;
-  answer.revision = response->header().revision();
-  if (response->kvs_size() > 0) answer.value = response->kvs(0).value();
-  process_->answers.push_back(std::move(answer));
 }
 
 void SimNode::ChangeMembers(server::ConfigChange change, server::ConfigDone done) {
@@ -485,6 +386,7 @@ uint64_t SimNode::ApplyEntries(store::ApplyBatch batch) {
 }
 
 void SimNode::EndApply() {
+  const SimEnv::Scope scope(&env_);
   process_->applied = store().applied();
   process_->applied_report = process_->applied.position.index;
   for (auto& [done, result] : std::exchange(process_->unreported, {})) done(std::move(result));
@@ -495,6 +397,14 @@ bool SimNode::HasCompactionWork() const {
   const store::AppliedRecord applied = store().applied();
   return applied.compacted_to < applied.compact_revision &&
          (!process_->has_room || process_->has_room());
+}
+
+bool SimNode::ReadBesideBadTable(uint64_t pick) {
+  const SimEnv::Scope scope(&env_);
+  const StatusOr<bool> done =
+      sim::ReadBesideBadTable(process_->engine.get(), store(), &disk_, pick);
+  OrFail(done.status());
+  return *done;
 }
 
 // --- Maintenance ------------------------------------------------------------------------------

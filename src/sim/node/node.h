@@ -1,5 +1,5 @@
-// Runs a node of the simulated cluster. The node consists of the real replica, log, store and
-// engine, and of simple code in place of the threads that normally connect them.
+// Runs a node of the simulated cluster. The node consists of the real replica, log, store,
+// engine and services, and of simple code in place of the threads that normally connect them.
 #pragma once
 
 #include <cstdint>
@@ -20,12 +20,9 @@
 #include "raft.pb.h"
 #include "raft/core.h"
 #include "server/replica/replica.h"
-#include "server/replica/request_shares.h"
 #include "sim/machine/disk.h"
 #include "sim/machine/env.h"
-#include "sim/node/lease_service.h"
-#include "sim/node/scan_service.h"
-#include "sim/node/watch_service.h"
+#include "sim/node/services.h"
 #include "store/kv_store.h"
 #include "wal/commit_note.h"
 
@@ -40,6 +37,7 @@ struct NodeOptions {
   server::LeaseMemberOptions lease;
   server::ScanLimits scans;
   server::RequestLimits requests;
+  uint64_t memory_bytes = kUsualMachineBytes;
   uint64_t clients = 1;  // among which the connections are divided, for their shares
   std::optional<store::KeyCountLimits> counts;  // none: the product's
   store::LiveIndexLimits live;                  // used only with `counts`
@@ -51,17 +49,6 @@ struct NodeOptions {
   bool binds_writes = true;     // false: forwards writes as to a leader of an older version
   // For sim/timed: leaves nothing to chance, and carries out the core's output only in Wake.
   bool is_timed = false;
-};
-
-// Holds a node's answer to a client.
-struct Answer {
-  uint64_t request = 0;
-  Status status;
-  int64_t revision = 0;                    // from the header
-  std::optional<std::string> value;        // the value read; none: no such key
-  bool succeeded = true;                   // for a transaction
-  int64_t lease_ttl_s = 0;                 // the TTL of a renewed lease; 0: no such lease
-  std::shared_ptr<const ScanResult> scan;  // for a range
 };
 
 // These structs hold the messages between nodes.
@@ -77,7 +64,7 @@ struct RefusedWrites {
 struct Packet {
   NodeId from;
   NodeId to;
-  std::variant<raft::Message, ForwardedWrites, RefusedWrites, LeaseFrame, server::HealthNote,
+  std::variant<raft::Message, ForwardedWrites, RefusedWrites, peer::v1::Frame, server::HealthNote,
                peer::v1::Notes>
       body;
 
@@ -198,18 +185,17 @@ class SimNode : private server::ReplicaIo {
   // These two are as in server::Succession.
   bool OnStreamEnded(NodeId peer) { return process_->replica->OnStreamEnded(peer); }
   void OnPeerGone(NodeId peer) { process_->replica->OnPeerGone(peer); }
-  Holder HolderOf(uint64_t connection) const {
-    return {1 + connection % options_.clients, connection};
-  }
-  // These two count over all runs of the node's process.
-  uint64_t writes_delayed() const { return writes_delayed_; }
-  uint64_t requests_refused() const { return requests_refused_; }
-  // Sends a client's write, an encoded command. It always gets an answer.
-  void Write(uint64_t request, std::string command);
+  // Counts over all runs of the node's process.
+  AdmissionCounts admission_counts() const;
+
+  // These are as in FrontEnd.
+  void Call(ClientCall call);
   void ReadKey(uint64_t request, std::string key);
+  void RenewLease(uint64_t request, int64_t id);
+  // Replicates an encoded command that no service has made. Its answer has a status and a revision.
+  void Write(uint64_t request, std::string command);
   // Calls `ready` with OK once the node has applied all that was committed before this call.
   void ReadBarrier(std::function<void(Status)> ready);
-  void RenewLease(uint64_t request, int64_t id);
   void ChangeMembers(server::ConfigChange change, server::ConfigDone done);
   void TransferLeadership(NodeId to);
   // Returns whether the removal of this member is committed. Its process must then end for good.
@@ -240,16 +226,8 @@ class SimNode : private server::ReplicaIo {
   void ReportApplied();
   bool HasBackgroundWork() const { return env_.HasWork(); }
   void RunBackgroundWork();
-  // Returns the hub of watches, which has a thread of its own on a real node.
-  WatchService& watches() { return *process_->watches; }
-  void WorkOnWatches();
-  void ReadForWatches();
-  // These do the work on leases, which has a thread of its own on a real node.
-  bool HasLeaseWork() const { return process_->leases->HasWork(); }
-  void WorkOnLeases();
-  // These do the work of ReadLanes. A range is read at once, without asking the leader.
-  ScanService& scans() { return *process_->scans; }
-  void WorkOnScans();
+  Services& services() { return *process_->services; }
+
   void FlushKv();
 
   // Reads all keys while a table can't be read (bad_table.h). Returns false if there is no such
@@ -257,13 +235,12 @@ class SimNode : private server::ReplicaIo {
   bool ReadBesideBadTable(uint64_t pick);
 
   std::vector<Packet> TakeOutbox() { return std::exchange(process_->outbox, {}); }
-  std::vector<Answer> TakeAnswers() { return std::exchange(process_->answers, {}); }
+  std::vector<Answer> TakeAnswers();
   std::vector<NodeId> TakeSnapshotsWanted() {
     return std::exchange(process_->snapshots_wanted, {});
   }
 
  private:
-  static constexpr uint64_t kConnections = 6;  // over which the clients' requests arrive
   struct Switch {
     uint64_t staged = 0;
     Index index;
@@ -273,30 +250,24 @@ class SimNode : private server::ReplicaIo {
     std::unique_ptr<store::Engine>& engine = directory->engine;
     datadir::Recovered& recovered = directory->recovered;
     wal::CommitNote commit_note;
-    std::unique_ptr<server::RequestShares> shares;
     std::unique_ptr<server::Replica> replica;
-    std::unique_ptr<WatchService> watches;
-    std::unique_ptr<LeaseService> leases;
-    std::unique_ptr<ScanService> scans;  // ends before the store, which paused scans still read
     std::deque<raft::AppendTask> log_queue;
     std::deque<std::variant<store::ApplyBatch, Switch>> apply_queue;
     std::optional<raft::AppendSeq> appended;
     std::optional<Index> applied_report;
     std::vector<Packet> outbox;
-    std::vector<Answer> answers;
     std::vector<NodeId> snapshots_wanted;
     std::deque<std::function<void(server::Replica&)>> mail;
     std::vector<std::pair<store::ApplyCallback, store::ApplyResult>> unreported;
     store::AppliedRecord applied;  // as of the last EndApply
     std::function<bool()> has_room;
     std::set<NodeId> removed_members;
-    uint64_t writes_taken = 0;
-    std::map<uint64_t, uint64_t> last_write_applied;  // by connection, as a count of `writes_taken`
-    // Writes that were forwarded as to an older version, which may propose them at any later time.
-    std::set<uint64_t> unbound_writes;
+    // Whether it has forwarded writes as to an older version, which may propose them at any later time.
+    bool has_unbound_writes = false;
     uint64_t bytes_applied = 0;
     uint32_t feature_level = store::kFeatureLevel;
     bool is_removed = false;
+    std::unique_ptr<Services> services;
   };
 
   Status Recover(Process* process);
@@ -305,14 +276,10 @@ class SimNode : private server::ReplicaIo {
   // Runs after each input to the replica.
   void AfterInput();
   void Work();
-  // Gives the replica the writes whose turn has come, and fails those that have waited too long.
-  void PassWrites();
+  void TakeMail();
+  void AfterCall();
+  void EndProcess();
   server::Replica::Time SteadyNow() const;
-  void GiveResult(uint64_t request, const store::ApplyResult& result);
-  // Answers a request as NodeApi does, and returns true, if the member is stuck.
-  bool RefuseIfStuck(uint64_t request);
-  void RefuseForLoad(uint64_t request);
-  void GiveValue(uint64_t request, const std::string& key);
   uint64_t ApplyEntries(store::ApplyBatch batch);
 
   // ReplicaIo
@@ -333,13 +300,13 @@ class SimNode : private server::ReplicaIo {
   bool is_watched() const override { return store().is_observed(); }
   uint64_t applied_time_ms() const override { return process_->applied.time_ms; }
   void OnRoleChange(const raft::RoleChange& change) override {
-    process_->leases->OnRole(change.role == raft::Role::kLeader ? change.term : Term(),
-                             change.leader);
+    services().OnRoleChange(change);
     listener_->OnRoleChange(change);
   }
   void OnBacklog(server::BacklogUpdate update) override {
-    process_->leases->OnBacklog(std::move(update));
+    services().leases().OnBacklog(std::move(update));
   }
+  void OnHealthChange(server::Health health) override { services().OnHealthChange(health); }
   WorkDelays SampleWork() override { return listener_->SampleWork(); }
   void SendHealthNote(NodeId to, const server::HealthNote& note) override {
     process_->outbox.push_back({id_, to, note});
@@ -362,8 +329,7 @@ class SimNode : private server::ReplicaIo {
   SimDisk disk_;
   SimEnv env_;
   uint64_t unsynced_losses_ = 0;
-  uint64_t writes_delayed_ = 0;
-  uint64_t requests_refused_ = 0;
+  AdmissionCounts ended_counts_;  // of earlier processes
   std::unique_ptr<Process> process_;
 };
 

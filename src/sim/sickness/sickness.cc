@@ -57,7 +57,7 @@ void Sickness::Overload(int range, bool deletes) {
     etcdserverpb::DeleteRangeRequest remove;
     remove.set_key(fmt::format("c{}/", range));
     remove.set_range_end(fmt::format("c{}0", range));
-    return requests.Write(leader, store::CommandType::kDeleteRange, remove, go_on);
+    return requests.Call(leader, kDeleteCall, remove, go_on);
   }
   etcdserverpb::TxnRequest txn;
   for (int i = 0; i < 200; ++i) {
@@ -65,7 +65,7 @@ void Sickness::Overload(int range, bool deletes) {
     put->set_key(fmt::format("c{}/{}", range, i));
     put->set_value(requests.NewValue());
   }
-  requests.Write(leader, store::CommandType::kTxn, txn, go_on);
+  requests.Call(leader, kTxnCall, txn, go_on);
 }
 
 // --- The judged clients ---------------------------------------------------------------------------
@@ -104,8 +104,7 @@ void Sickness::UseKeys(Host* host) {
     etcdserverpb::PutRequest put;
     put.set_key(asked.key);
     put.set_value(asked.value.value_or(""));
-    cluster->requests.WriteAs(host, "root", request, store::CommandType::kPut, {},
-                              put.SerializeAsString());
+    host->node.Call({request, kPutCall, put.SerializeAsString()});
   });
 }
 
@@ -125,10 +124,9 @@ void Sickness::KeepLease(Host* host) {
   etcdserverpb::LeaseGrantRequest grant;
   grant.set_id(static_cast<int64_t>(world_->NewId()));
   grant.set_ttl(AvailabilityJudge::kLeaseSeconds);
-  requests.Write(host, store::CommandType::kLeaseGrant, grant,
-                 [this, host, grant](const Answer& answer) {
-                   if (answer.status.ok()) leases_[host] = grant.id();
-                 });
+  requests.Call(host, kGrantCall, grant, [this, host, grant](const Answer& answer) {
+    if (answer.status.ok()) leases_[host] = grant.id();
+  });
 }
 
 }  // namespace raftkv::sim::sickness

@@ -42,7 +42,9 @@ class LongKeyBlocks : public rocksdb::FlushBlockBySizePolicyFactory {
       // The largest keys stay together for as long as that costs no second copy.
       const bool is_free = keys_ < restart_keys_ && key.size() + value.size() < 2 * shared;
       const bool is_early = bytes_ < std::min(kBlockPerIndexByte * shared, kBlockBytesMax);
-      const bool begins_block = !is_free && !is_early && by_size_->Update(key, value);
+      // They begin a block, so that the small keys before them don't use up that room.
+      const bool is_first = keys_ > 0 && key.size() > kBlockBytesMax && key.size() > 2 * shared;
+      const bool begins_block = is_first || (!is_free && !is_early && by_size_->Update(key, value));
       if (begins_block) keys_ = bytes_ = 0;
       bytes_ += key.size() + value.size() - (keys_++ % restart_keys_ == 0 ? 0 : shared);
       return begins_block;

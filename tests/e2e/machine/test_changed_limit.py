@@ -57,7 +57,7 @@ def test_six_lists_of_900_mb_that_nobody_reads_fit_a_machine_of_2_gib(make_clust
     with contextlib.ExitStack() as clients:
         for _ in range(6):
             clients.enter_context(socket.create_connection(("127.0.0.1", node.client_port))).sendall(
-                b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, b"", 0) + begin(1, "/etcdserverpb.KV/Range")
+                b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, b"", 0) + begin(1, b"/etcdserverpb.KV/Range")
                 + frame(DATA, prefix(len(request)) + request, flags=END_STREAM))
         wait_until(lambda: node.metric("raftkv_scan_slices_total") >= 1800, "three of the lists are read", 120)
         node.client.put(b"small", b"v")

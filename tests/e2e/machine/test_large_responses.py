@@ -201,7 +201,7 @@ def test_without_disk_space_a_read_beyond_the_memory_is_refused_and_doctor_says_
     code, text = error_of(node.client.txn, success=[op_range(b"a/", b"a0")] * 3, timeout_s=PATIENCE_S)
     assert code == grpc.StatusCode.RESOURCE_EXHAUSTED and "memory limit of 256 MiB; read in parts" in text
     assert node.metric("raftkv_scans_refused_total") == 1
-    assert b"has refused a read as too large" in run_raftkvctl([node], "doctor").stdout
+    wait_until(lambda: b"at the limit 'response_memory'" in run_raftkvctl([node], "doctor").stdout, "doctor says so")
     assert_within_limit(node)
 
 

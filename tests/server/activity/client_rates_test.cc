@@ -1,4 +1,4 @@
-#include "server/activity/client_rates.h"
+#include "server/admission/client_rates.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "server/activity/write_order.h"
+#include "server/admission/write_order.h"
 
 #include <functional>
 #include <future>
@@ -21,7 +21,7 @@ class WriteOrderTest : public testing::Test {
   }
 
   void Arrive(int writes) {
-    for (int i = 0; i < writes; ++i) places_.push_back(std::make_unique<WritePlace>(order_));
+    for (int i = 0; i < writes; ++i) places_.push_back(std::make_unique<WritePlace>(order_, loop_));
   }
   // Lets a write begin as a front end does. It goes on to Raft at once.
   void Begin(size_t number, rpc::EventLoop* loop) {

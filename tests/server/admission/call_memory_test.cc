@@ -1,15 +1,15 @@
-#include "server/api/admission/call_memory.h"
+#include "server/admission/call_memory.h"
 
 #include <gtest/gtest.h>
 
 #include <random>
 #include <string>
 
-#include "server/api/admission/lease_room.h"
-#include "server/api/admission/parse_request.h"
-#include "server/api/admission/txn_excerpt.h"
-#include "server/api/admission/wire_fields.h"
-#include "server/api/field_checks.h"
+#include "server/admission/field_checks.h"
+#include "server/admission/lease_room.h"
+#include "server/admission/parse_request.h"
+#include "server/admission/txn_excerpt.h"
+#include "server/admission/wire_fields.h"
 
 namespace raftkv::server {
 namespace {
@@ -107,16 +107,16 @@ TEST(ParsingOverhead, IsCloseToWhatProtobufTakes) {
 
 TEST(CallMemory, RefusesALargeRequestBeforeParsingItAndStillAdmitsSmallOnes) {
   MemoryBudget budget(256 << 20, 90 << 20, [] { return 200 << 20; });
-  const Admission admission = AdmissionOf("/etcdserverpb.KV/Put", /*is_stream=*/false, &budget);
+  const CallCost cost = CallCost::Of(CallClass::kWrite, &budget);
   const auto put_of = [](size_t bytes) {
     etcdserverpb::PutRequest put;
     put.mutable_value()->resize(bytes);
     return put.SerializeAsString();
   };
   {
-    CallMemory waiting(admission);
-    CallMemory large(admission);
-    CallMemory small(admission);
+    CallMemory waiting(cost);
+    CallMemory large(cost);
+    CallMemory small(cost);
     ASSERT_TRUE(waiting.Reserve(budget.pool_bytes()));
     etcdserverpb::PutRequest parsed;
     EXPECT_FALSE(large.Parse(put_of(1 << 20), &parsed));
@@ -129,9 +129,8 @@ TEST(CallMemory, RefusesALargeRequestBeforeParsingItAndStillAdmitsSmallOnes) {
 
 TEST(CallMemory, WatchesAndRenewalsGoOnWhenCallsHaveFilledTheRoom) {
   MemoryBudget budget(256 << 20, 90 << 20, [] { return 0; });
-  CallMemory watch(AdmissionOf("/etcdserverpb.Watch/Watch", /*is_stream=*/true, &budget));
-  CallMemory renewal(
-      AdmissionOf("/etcdserverpb.Lease/LeaseKeepAlive", /*is_stream=*/true, &budget));
+  CallMemory watch(CallCost::Of(CallClass::kStream, &budget));
+  CallMemory renewal(CallCost::Of(CallClass::kRenewal, &budget));
   ASSERT_TRUE(watch.Open());
   budget.Add(MemoryBudget::kClients, 128 << 20);
   EXPECT_TRUE(renewal.Open());

@@ -1,5 +1,5 @@
 // Tests the checks of fields where they depend on what earlier versions have stored or forward.
-#include "server/api/field_checks.h"
+#include "server/admission/field_checks.h"
 
 #include <gtest/gtest.h>
 

@@ -59,8 +59,11 @@ class TextCall final : public ServerCall {
     return true;
   }
   bool Write(const Message&) override { return true; }
-  void OnFinish(const Status& status, Message* message) override {
-    if (status.ok() && message != nullptr) response = MessageText(*message);
+  void OnFinish(const Status& status, AnyResponse* result) override {
+    if (status.ok() && result->fields() != nullptr) {
+      EXPECT_TRUE(result->MergeKeys().ok());
+      response = MessageText(*result->fields());
+    }
     answer.set_value(status);
   }
 

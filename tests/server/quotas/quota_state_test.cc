@@ -1,4 +1,4 @@
-#include "server/api/quotas/quota_state.h"
+#include "server/admission/quota_state.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "server/replica/request_shares.h"
+#include "server/admission/request_shares.h"
 
 #include <gtest/gtest.h>
 

@@ -87,12 +87,17 @@ TEST_F(MonitorTest, DoctorWarnsOfLongHistoryThatWasNeverCompacted) {
 }
 
 TEST_F(MonitorTest, DoctorWarnsOfRefusalsAtLimits) {
-  Metric(1, "raftkv_memory_refusals_total") = 7;
-  Metric(2, "raftkv_watches_refused_total") = 3;
+  raftkvpb::LimitRefusals* const refusals = Report(1).add_refusals();
+  refusals->set_limit("watches");
+  refusals->set_what("the number of watches");
+  refusals->set_count(3);
+  refusals->set_holder("app@10.0.0.7");
+  refusals->set_last_ms(Report(1).time_ms() - 5000);
   EXPECT_EQ(Trouble(),
-            "since n1 started, its memory limit had no room for 7 of its clients' requests or "
-            "connections\n"
-            "since n2 started, it has refused 3 of its clients' watches\n");
+            "n1 has refused clients at the limit 'watches', which is the number of watches: 3 in "
+            "all, the last 5 s ago; app@10.0.0.7 held the most\n");
+  refusals->set_last_ms(Report(1).time_ms() - 4'000'000);
+  EXPECT_EQ(Trouble(), "");
 }
 
 TEST_F(MonitorTest, DoctorCountsOnlyVotersForTheQuorum) {

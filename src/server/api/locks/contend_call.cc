@@ -245,7 +245,7 @@ void ContendCall::GiveUp(const Status& status) {
 RequestContext ContendCall::RemovalContext() const {
   RequestContext context = Context();
   context.requires_leader = false;
-  context.leaves_queue = true;
+  context.queue_step = QueueStep::kLeave;
   return context;
 }
 

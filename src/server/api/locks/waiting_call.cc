@@ -79,7 +79,7 @@ void WaitingCall::WaitFor(std::vector<etcdserverpb::WatchCreateRequest> watches)
   }
   if (left) waiter->Cancel();
   RequestContext context = Context();
-  context.waits_in_queue = true;
+  context.queue_step = QueueStep::kWait;
   ChangeWaiter::Start(waiter, parts_->events,
                       *FindMethod(*parts_->methods, "/etcdserverpb.Watch/Watch"), context);
 }

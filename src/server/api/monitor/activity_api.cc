@@ -43,7 +43,9 @@ void ActivityApi::Recent(raftkvpb::RecentRequest request, const RequestContext& 
   if (request.leases_size() > kLeasesMax)
     return done(InvalidArgument("raftkv: ask for at most 1,000 leases at once"), {});
   WorkerPool& pool = request.only_own() ? answers_ : surveys_;
-  if (pool.queue_depth() >= kWaitingMax) return done(ErrTooManyRequests(), {});
+  if (pool.queue_depth() >= kWaitingMax)
+    return done(
+        parts_.path->admission()->refusals().Refuse(Limit::kSurveys, context.holder().client), {});
   pool.Post([this, request = std::move(request), context, done = std::move(done)] {
     if (is_stopping_ || ReadOrigin::Of(context).has_left()) return done(ErrStopped(), {});
     done(Status::Ok(), request.only_own() ? OwnPart(request) : AllParts(request, context));
@@ -92,7 +94,7 @@ raftkvpb::RecentResponse ActivityApi::OwnPart(const raftkvpb::RecentRequest& req
 
 void ActivityApi::AddLimits(raftkvpb::ClientLoad* load) const {
   const raftkvpb::ClientName& name = load->client();
-  for (raftkvpb::ClientLimit& limit : parts_.limiter->LimitsOf(
+  for (raftkvpb::ClientLimit& limit : parts_.path->admission()->LimitsOf(
            {.host = name.address(), .certificate = name.certificate(), .user = name.user()}))
     *load->add_limits() = std::move(limit);
 }
@@ -119,22 +121,24 @@ raftkvpb::RecentResponse ActivityApi::AllParts(raftkvpb::RecentRequest request,
 }
 
 void ActivityApi::Space(raftkvpb::SpaceRequest request, const RequestContext& context,
-                        Done<raftkvpb::SpaceResponse> done) {
-  const auto scan = [this, request = std::move(request)](const store::MayGoOn& may_go_on) {
+                        Done<Large<raftkvpb::SpaceResponse>> done) {
+  const auto scan = [this, request = std::move(request)](const store::MayGoOn& may_go_on,
+                                                         store::EncodedKeys*) {
     return MeasureSpace(*parts_.store, request, may_go_on);
   };
   // A full disk may have cost the cluster its leader.
-  parts_.path->Read<raftkvpb::SpaceResponse>(
+  parts_.path->Read<Large<raftkvpb::SpaceResponse>>(
       /*serializable=*/true,
       {.scan = scan, .origin = ReadOrigin::Of(context), .is_large = true, .done = std::move(done)});
 }
 
 void ActivityApi::Locks(raftkvpb::LocksRequest request, const RequestContext& context,
-                        Done<raftkvpb::LocksResponse> done) {
-  const auto scan = [this, request = std::move(request)](const store::MayGoOn& may_go_on) {
+                        Done<Large<raftkvpb::LocksResponse>> done) {
+  const auto scan = [this, request = std::move(request)](const store::MayGoOn& may_go_on,
+                                                         store::EncodedKeys*) {
     return ListLocks(*parts_.store, request.prefix(), may_go_on);
   };
-  parts_.path->Read<raftkvpb::LocksResponse>(
+  parts_.path->Read<Large<raftkvpb::LocksResponse>>(
       /*serializable=*/false,
       {.scan = scan, .origin = ReadOrigin::Of(context), .is_large = true, .done = std::move(done)});
 }

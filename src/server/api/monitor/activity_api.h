@@ -11,7 +11,6 @@
 #include "common/worker_pool.h"
 #include "server/activity/activity_recorder.h"
 #include "server/activity/event_journal.h"
-#include "server/activity/rate_limiter.h"
 #include "server/activity/trend_history.h"
 #include "server/api/monitor_api.h"
 #include "server/api/request_path.h"
@@ -28,7 +27,6 @@ class ActivityApi {
     const MonitorApi* monitor = nullptr;
     ActivityRecorder* recorder = nullptr;
     EventJournal* journal = nullptr;  // null: there are no events or plots, and nothing is saved
-    RateLimiter* limiter = nullptr;
   };
   // Keeps the parts, which must outlive this object.
   explicit ActivityApi(Parts parts);
@@ -36,9 +34,9 @@ class ActivityApi {
   void Recent(raftkvpb::RecentRequest request, const RequestContext& context,
               Done<raftkvpb::RecentResponse> done);
   void Space(raftkvpb::SpaceRequest request, const RequestContext& context,
-             Done<raftkvpb::SpaceResponse> done);
+             Done<Large<raftkvpb::SpaceResponse>> done);
   void Locks(raftkvpb::LocksRequest request, const RequestContext& context,
-             Done<raftkvpb::LocksResponse> done);
+             Done<Large<raftkvpb::LocksResponse>> done);
   // These two are in client_control.cc.
   void Disconnect(raftkvpb::DisconnectRequest request, const RequestContext& context,
                   Done<raftkvpb::DisconnectResponse> done);

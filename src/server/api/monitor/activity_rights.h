@@ -24,16 +24,7 @@ struct ByPrefix : AnyUser {
   }
 };
 
-template <>
-struct Right<raftkvpb::SpaceRequest> : ByPrefix {};
-template <>
-struct Right<raftkvpb::LocksRequest> : ByPrefix {};
-template <>
-struct Right<raftkvpb::DisconnectRequest> : RootOnly {};
-template <>
-struct Right<raftkvpb::LimitsRequest> : RootOnly {};
-template <>
-struct Right<raftkvpb::RecentRequest> : AnyUser {
+struct BySubject : AnyUser {
   static Status Check(const NonRootUser& /*caller*/, const raftkvpb::RecentRequest& request) {
     const bool is_for_root = request.subject() >= raftkvpb::RecentRequest::EVENTS;
     return is_for_root ? ErrPermissionDenied() : Status::Ok();

@@ -87,8 +87,8 @@ QuotaGuard::QuotaGuard(RequestPath* path, const store::KvStore* store, ReadLanes
     : path_(path),
       store_(store),
       lanes_(lanes),
-      ledger_(store),
-      held_(lanes->memory().ForBuffer(64 << 20)) {}
+      ledger_(path->admission()->quotas()),
+      held_(path->admission()->memory()->ForBuffer(64 << 20)) {}
 
 template <typename Response, typename Request>
 void QuotaGuard::Submit(store::CommandType type, const Request& request,
@@ -121,15 +121,11 @@ void QuotaGuard::Submit(store::CommandType type, const Request& request,
 }
 
 template void QuotaGuard::Submit(store::CommandType, const etcdserverpb::PutRequest&,
-                                 const RequestContext&, Done<etcdserverpb::PutResponse>);
+                                 const RequestContext&, Done<Large<etcdserverpb::PutResponse>>);
 template void QuotaGuard::Submit(store::CommandType, const etcdserverpb::TxnRequest&,
-                                 const RequestContext&, Done<etcdserverpb::TxnResponse>);
+                                 const RequestContext&, Done<Large<etcdserverpb::TxnResponse>>);
 
 void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
-  // The read has no response, so it gets nothing to put one into.
-  ReadOrigin origin = ReadOrigin::Of(check->context);
-  origin.unsent_answer = nullptr;
-  origin.encoded_keys = nullptr;
   const WritePlace* const place = check->context.write_place.get();
   check->missed_earlier_writes = place != nullptr && place->follows_unfinished();
   check->had_caught_up = check->arrived <= caught_up_to_.load();
@@ -147,10 +143,11 @@ void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
       return check->AddGrowth(view, bounds, growth);
     });
   };
-  lanes_->Run(origin, /*is_large=*/false, measure, [this, check](const Status& status) {
-    if (!status.ok()) return check->Fail(status);
-    Decide(check);
-  });
+  lanes_->Run(ReadOrigin::Of(check->context), /*is_large=*/false, measure,
+              [this, check](const Status& status) {
+                if (!status.ok()) return check->Fail(status);
+                Decide(check);
+              });
 }
 
 void QuotaGuard::Decide(const std::shared_ptr<Check>& check) {
@@ -173,7 +170,8 @@ void QuotaGuard::Decide(const std::shared_ptr<Check>& check) {
 void QuotaGuard::LookAgain(const std::shared_ptr<Check>& check, Clock::duration pause) {
   if (Clock::now() - check->began > kQuotaWaitMax ||
       !held_.Hold(pause, check->request_bytes, [this, check] { Look(check); }))
-    check->Fail(ErrTooManyRequests());
+    check->Fail(
+        path_->admission()->refusals().Refuse(Limit::kQuota, check->context.holder().client));
 }
 
 void QuotaGuard::CatchUpAndLook(const std::shared_ptr<Check>& check) {
@@ -188,6 +186,7 @@ void QuotaGuard::CatchUpAndLook(const std::shared_ptr<Check>& check) {
 }
 
 void QuotaGuard::Refuse(const std::shared_ptr<Check>& check, const Status& refusal) {
+  path_->admission()->refusals().Note(Limit::kQuota, check->context.holder().client);
   // Only the error is delayed, and not the connection's other writes.
   check->context.EndWrite();
   const auto fail = [check, refusal] { check->Fail(refusal); };

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "common/worker_pool.h"
+#include "server/admission/quota_ledger.h"
 #include "server/api/quotas/held_writes.h"
-#include "server/api/quotas/quota_ledger.h"
 #include "server/api/read_lanes.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
@@ -62,7 +62,7 @@ class QuotaGuard {
   RequestPath* const path_;
   const store::KvStore* const store_;
   ReadLanes* const lanes_;
-  QuotaLedger ledger_;
+  QuotaLedger& ledger_;
   std::atomic<bool> is_stopping_{false};
   std::atomic<bool> is_counting_{false};
   std::atomic<Clock::time_point> next_count_{Clock::time_point()};

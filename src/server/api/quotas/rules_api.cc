@@ -9,7 +9,7 @@
 #include "common/events/events.h"
 #include "common/formats/terminal.h"
 #include "common/net/canonical_host.h"
-#include "server/activity/client_rates.h"
+#include "server/admission/client_rates.h"
 
 namespace raftkv::server {
 

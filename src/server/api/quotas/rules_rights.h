@@ -1,4 +1,4 @@
-// Says who may use the service Rules, and what the audit log records of it.
+// Says what users may see of the service Rules, and what the audit log records of it.
 #pragma once
 
 #include <algorithm>
@@ -9,11 +9,6 @@
 #include "server/api/monitor/activity_rights.h"
 
 namespace raftkv::server {
-
-template <>
-struct Right<raftkvpb::RuleChange> : RootOnly {};
-template <>
-struct Right<raftkvpb::QuotasRequest> : AnyUser {};
 
 // Leaves only the quotas on prefixes that the user may read entirely.
 inline Status LimitAnswer(const NonRootUser* caller, const store::KvStore& /*store*/,

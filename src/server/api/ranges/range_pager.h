@@ -11,7 +11,7 @@
 
 namespace raftkv::server {
 
-// The caller bounds each page by RequestContext::page_bytes.
+// The caller bounds each page by RequestContext::paging.
 class RangePager {
  public:
   explicit RangePager(etcdserverpb::RangeRequest request)

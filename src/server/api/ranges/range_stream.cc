@@ -66,30 +66,33 @@ class RangeStreamCall final : public StreamCall::Handler {
     RequestContext context = ContextOnBehalfOf(call_->context);
     context.client_left = &client_left_;
     // Clients don't repeat a stream by themselves, so only its first scan may be refused.
-    context.continues_scan = has_scanned_;
+    context.paging.continues = has_scanned_;
     if (page_bytes == kStreamPageBytes) has_scanned_ = true;
-    if (pager_.has_pages()) context.page_bytes = Threshold(page_bytes, 64);
-    const auto on_page = [this](const Status& status, Response&& response) {
-      if (!status.ok()) return call_->Finish(status);
-      OnPage(std::move(response));
-    };
-    Call<Response>(*methods_, "/etcdserverpb.KV/Range", pager_.next(), std::move(context), on_page,
-                   pager_.has_pages() ? &keys_ : nullptr);
+    if (pager_.has_pages()) context.paging.bytes = Threshold(page_bytes, 64);
+    Call<Large<Response>>(*methods_, "/etcdserverpb.KV/Range", pager_.next(), std::move(context),
+                          [this](const Status& status, Large<Response>&& page) {
+                            status.ok() ? OnPage(std::move(page)) : call_->Finish(status);
+                          });
   }
 
-  void OnPage(Response&& page) {
-    const Status status = pager_.Advance(&page, keys_.keys(), keys_.last_key());
+  void OnPage(Large<Response>&& page) {
+    // A stream may wait for its client for ever, so its one page must not count as a scan's memory.
+    page.bulk.memory = nullptr;
+    AnyResponse whole(&page);
+    const store::EncodedKeys* const keys = whole.keys();
+    const Status status = keys != nullptr
+                              ? pager_.Advance(&page.fields, keys->keys(), keys->last_key())
+                              : pager_.Advance(&page.fields, 0, "");
     if (!status.ok()) return call_->Finish(status);
     const bool is_last = pager_.is_done();
-    if (!is_last) page.clear_header();
-    call_->StartWrite(TakeMessage(page));
+    if (!is_last) page.fields.clear_header();
+    call_->StartWrite(AsStreamResponse(whole.Encode()));
     if (is_last) call_->Finish(Status::Ok());
   }
 
   // Returns a RangeStreamResponse, whose only field is the page.
-  EncodedMessage TakeMessage(const Response& rest) {
+  static EncodedMessage AsStreamResponse(EncodedMessage page) {
     constexpr char kPageTag = etcdserverpb::RangeStreamResponse::kRangeResponseFieldNumber << 3 | 2;
-    EncodedMessage page = keys_.keys() == 0 ? Encode(rest) : keys_.TakeAnswer(rest);
     std::string field(1, kPageTag);
     AppendVarint(&field, page.size());
     page.head.insert(0, field);
@@ -102,7 +105,6 @@ class RangeStreamCall final : public StreamCall::Handler {
   std::atomic<bool> client_left_{false};
   bool has_scanned_ = false;
   RangePager pager_{etcdserverpb::RangeRequest()};
-  store::EncodedKeys keys_;  // of the next page
 };
 
 }  // namespace

@@ -26,6 +26,8 @@ class AnswerQueue : public std::enable_shared_from_this<AnswerQueue> {
   void Begin(HttpHead head);
   // `is_quick` is as in HttpStream::OnPiece.
   void Add(std::function<std::string()> to_json, bool is_quick);
+  // Adds a piece that is made elsewhere, such as the whole answer of a call with one response.
+  void Push(std::function<HttpAnswer()> make, bool is_quick);
   // Adds a WatchResponse with deferred events. It is never the first message of its stream.
   void AddLarge(EncodedMessage events);
   // Does nothing for an OK status if the one answer that there was has said it all.
@@ -43,7 +45,6 @@ class AnswerQueue : public std::enable_shared_from_this<AnswerQueue> {
     bool is_quick;
   };
 
-  void Push(std::function<HttpAnswer()> make, bool is_quick);
   void SendNext();
   HttpAnswer Piece(std::string body, HttpAnswer::End end);
 

@@ -11,6 +11,7 @@
 #include "common/etcd_errors.h"
 #include "server/api/local_stream.h"
 #include "server/http/gateway/answer_queue.h"
+#include "server/http/gateway/long_json.h"
 #include "server/http/gateway/messages.h"
 #include "server/http/json_request.h"
 #include "server/http/wire/websocket.h"
@@ -42,7 +43,7 @@ class QueuedCall final : public ServerCall {
  public:
   QueuedCall(std::shared_ptr<AnswerQueue> answers, const Method& method, const std::string* body,
              std::shared_ptr<const std::atomic<bool>> client_left)
-      : ServerCall(method.admission),
+      : ServerCall(method.cost),
         answers_(std::move(answers)),
         streams_(method.streams),
         body_(body),
@@ -59,13 +60,11 @@ class QueuedCall final : public ServerCall {
   }
 
  private:
-  void OnFinish(const Status& status, Message* response) override {
+  void OnFinish(const Status& status, AnyResponse* response) override {
     if (status.ok() && malformed_.ok() && !streams_) {
-      // Making JSON may take long, and this thread may be Raft's, or have a scan's turn.
-      const std::shared_ptr<Message> taken(response->New());
-      response->GetReflection()->Swap(response, taken.get());
-      const size_t bytes = taken->ByteSizeLong();
-      answers_->Add([taken] { return ToJson(*taken); }, bytes <= kQuickJsonBytesMax);
+      const bool is_quick = response->Measure() <= kQuickJsonBytesMax &&
+                            (response->keys() == nullptr || !response->keys()->has_spilled());
+      answers_->Push(AnswerLater(response), is_quick);
     }
     answers_->End(malformed_.ok() ? status : malformed_);
     delete this;
@@ -170,7 +169,7 @@ class GatewayCall final : public HttpStream {
     }
     Requests requests;
     if (!memory_.Open()) return ErrTooManyRequests();
-    MemoryHold earlier(method_.admission.budget, MemoryBudget::kRequests);
+    MemoryHold earlier(method_.cost.budget, MemoryBudget::kRequests);
     size_t earlier_bytes = 0;
     for (const std::string& value : values) {
       if (!requests.empty()) earlier_bytes += requests.back()->SpaceUsedLong();
@@ -196,7 +195,7 @@ class GatewayCall final : public HttpStream {
   const std::shared_ptr<const std::atomic<bool>> client_left_;
   const std::shared_ptr<AnswerQueue> answers_;
   std::unique_ptr<RequestContext> context_;  // until the method is called
-  CallMemory memory_{method_.admission};     // for `stream_`
+  CallMemory memory_{method_.cost};          // for `stream_`
   std::shared_ptr<LocalStream> stream_;
 };
 

@@ -67,7 +67,7 @@ std::string_view AddEmptyElement(etcdserverpb::DeleteRangeResponse* deletion) {
 
 }  // namespace
 
-LongText ResponseAsJson(google::protobuf::Message* rest, std::vector<EncodedMessage> lists) {
+static LongText ResponseAsJson(google::protobuf::Message* rest, std::vector<EncodedMessage> lists) {
   using etcdserverpb::LeaseTimeToLiveResponse;
   if (auto* lease = dynamic_cast<LeaseTimeToLiveResponse*>(rest)) {
     if (lists.at(0).size() > 0) lease->add_keys();
@@ -86,6 +86,18 @@ LongText ResponseAsJson(google::protobuf::Message* rest, std::vector<EncodedMess
   add_places(dynamic_cast<etcdserverpb::PutResponse*>(rest));
   add_places(dynamic_cast<etcdserverpb::DeleteRangeResponse*>(rest));
   return FillLists(ToJson(*rest), places, std::move(lists), KeysAsJson);
+}
+
+std::function<HttpAnswer()> AnswerLater(AnyResponse* response) {
+  const std::shared_ptr<google::protobuf::Message> fields(response->fields()->New());
+  fields->GetReflection()->Swap(response->fields(), fields.get());
+  return [fields, lists = response->TakeLists()]() mutable {
+    if (lists.empty()) return JsonAnswer(200, ToJson(*fields));
+    HttpAnswer answer =
+        AnswerInParts(ResponseAsJson(fields.get(), std::move(lists)), HttpAnswer::End::kComplete);
+    answer.head = HttpHead{200, kJsonFields};
+    return answer;
+  };
 }
 
 LongText EventsAsJsonLine(EncodedMessage message) {

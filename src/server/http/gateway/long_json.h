@@ -6,13 +6,14 @@
 #include <vector>
 
 #include "common/encoded_message.h"
+#include "server/api/response.h"
 #include "server/http/long_text.h"
 
 namespace raftkv::server {
 
-// Returns the JSON of a response. `lists` are those of store::EncodedKeys. Changes `rest`,
-// which has the other fields.
-LongText ResponseAsJson(google::protobuf::Message* rest, std::vector<EncodedMessage> lists);
+// Takes a response, and returns what makes its HTTP answer. Making JSON may take long, and the thread that
+// finishes a call may be Raft's, or have a scan's turn.
+std::function<HttpAnswer()> AnswerLater(AnyResponse* response);
 
 // Returns a stream's line for a WatchResponse whose head has all fields but the events.
 LongText EventsAsJsonLine(EncodedMessage message);

@@ -130,7 +130,6 @@ StatusOr<RequestContext> ContextOf(const HttpRequest& request) {
   context.requires_leader = Metadata(request, "hasleader") == "true";
   context.credentials = CredentialsOf(request);
   context.client = ConnectionOf(request);
-  context.connection = request.origin.connection;
   context.write_place = request.write_place;
   if (const std::string* timeout = request.Header("grpc-timeout")) {
     const auto duration = ParseTimeout(*timeout);

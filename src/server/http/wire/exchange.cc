@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/activity/rate_limiter.h"
+#include "server/admission/call_pacer.h"
 #include "server/http/http_json.h"
 
 namespace raftkv::server {
@@ -43,13 +43,13 @@ void Exchange::SetUnsent(size_t bytes) {
 
 // A request waits for its rate before it takes a place that other clients need too.
 void Exchange::AwaitRate() {
-  RateLimiter* const limiter = resources_->handler->LimiterFor(*request_, wait_);
-  if (limiter == nullptr) return Enter();
-  pacer_ = std::make_unique<CallPacer>(limiter, &resources_->loop,
-                                       limiter->ClientOf(CredentialsOf(*request_)));
-  if (!limiter->is_active()) return Enter();
+  const auto [admission, pace] = resources_->handler->PacingOf(*request_, wait_);
+  if (admission == nullptr || pace == Pace::kExempt) return Enter();
+  pacer_ = std::make_unique<CallPacer>(admission, &resources_->loop,
+                                       admission->ClientOf(CredentialsOf(*request_)));
+  if (!admission->limits_rates()) return Enter();
   const Status status = pacer_->Admit(request_->target.size() + request_->body.size(),
-                                      /*is_stream=*/wait_ == HttpWait::kEvents, std::nullopt);
+                                      /*is_stream=*/wait_ == HttpWait::kEvents, pace, std::nullopt);
   if (!status.ok()) return Refuse(RefusalOf(status));
   if (!pacer_->Defer([this] { Enter(); })) return Enter();
   if (!sink_->is_connection()) return;
@@ -191,6 +191,7 @@ void Exchange::OnDeadline() {
   const HttpLimits& limits = resources_->limits;
   if (awaits_ == Awaits::kTurn) {
     ticket_.reset();
+    resources_->NoteRefusal(wait_);
     Refuse(resources_->handler->TooMany(wait_));
   } else if (awaits_ == Awaits::kPiece) {
     std::string heartbeat = stream_->Heartbeat();

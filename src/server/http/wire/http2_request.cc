@@ -56,7 +56,8 @@ void Http2Request::OnBodyEnd() {
   loop_->CancelTimer(body_timer_);
   HttpRequest whole = reader_->TakeRequest();
   // HTTP/1 needs no places, because it reads a request only after it has answered the one before.
-  if (resources_->handler->KeepsOrder(whole)) whole.write_place = whole.origin.client->QueueWrite();
+  if (resources_->handler->KeepsOrder(whole))
+    whole.write_place = whole.origin.client->QueueWrite(*loop_);
   resources_->loop.Post([self = shared_from_this(), request = std::move(whole)]() mutable {
     self->Begin(std::move(request));
   });

@@ -80,6 +80,12 @@ void HttpResources::Dismiss(HttpWait wait, Holder holder) {
   if (CountOf(wait) != kProbes) busy_.Remove(holder, 1);
 }
 
+void HttpResources::NoteRefusal(HttpWait wait) const {
+  const Count count = CountOf(wait);
+  limits.memory->refusals().Note(count == kStreams ? Limit::kHttpStreams : Limit::kHttpRequests,
+                                 counts_[count].Culprit());
+}
+
 void HttpResources::ChangeUnsent(Holder holder, size_t before, size_t after, bool is_from_reserve) {
   if (before == after) return;
   unsent_.Add({holder.client}, after);

@@ -26,6 +26,8 @@ class HttpResources {
   // Counts a request. Returns false if there are too many of its kind, unless `holder` has few.
   bool Admit(HttpWait wait, Holder holder);
   void Dismiss(HttpWait wait, Holder holder);
+  // Is for a request that was not admitted, or has waited too long for its turn.
+  void NoteRefusal(HttpWait wait) const;
 
   Turns& turns(HttpWait wait) { return turns_[static_cast<size_t>(wait)]; }
   // Only so many large bodies are in memory at a time.

@@ -304,33 +304,17 @@ class Examination {
         "the disk, or set --auto-compaction-retention.");
   }
 
-  void RefusedReads(const MemberOverview& member) {
-    const double last = MetricOf(member, "raftkv_scan_last_too_large_timestamp_seconds");
-    if (last == 0 || static_cast<double>(member.report().time_ms()) / 1000 - last > 3600) return;
-    Warning(NameOf(member) + " has refused a read as too large within the last hour",
-            "Let the client read in smaller pages. Under a memory limit, give the member more "
-            "memory, or more free disk space for temporary files.");
-  }
-
-  void RefusedClients(const MemberOverview& member) {
-    if (const double times = MetricOf(member, "raftkv_memory_refusals_total"); times > 0) {
-      Warning(fmt::format("since {} started, its memory limit had no room for {:.0f} of its "
-                          "clients' requests or connections",
-                          NameOf(member), times),
-              "The metric raftkv_memory_refusals_total says what had no room. If it still grows, "
-              "give the member more memory, or find the cause with 'raftkvctl clients'.");
-    }
-    if (const double watches = MetricOf(member, "raftkv_watches_refused_total"); watches > 0) {
-      Warning(fmt::format("since {} started, it has refused {:.0f} of its clients' watches",
-                          NameOf(member), watches),
-              "Look for a client that never cancels its watches. Otherwise raise --max-watches, or "
-              "the memory limit.");
-    }
-  }
-
   void Limits(const MemberOverview& member) {
-    RefusedClients(member);
-    RefusedReads(member);
+    constexpr int64_t kRecentMs = 3'600'000;
+    for (const raftkvpb::LimitRefusals& limit : member.report().refusals()) {
+      const int64_t ago_ms = std::max<int64_t>(member.report().time_ms() - limit.last_ms(), 0);
+      if (ago_ms > kRecentMs) continue;
+      Warning(fmt::format("{} has refused clients at the limit '{}', which is {}: {} in all, the "
+                          "last {} s ago{}",
+                          NameOf(member), limit.limit(), limit.what(), limit.count(), ago_ms / 1000,
+                          limit.holder().empty() ? "" : "; " + limit.holder() + " held the most"),
+              limit.advice().c_str());
+    }
     const double open = MetricOf(member, "process_open_fds");
     const double limit = MetricOf(member, "process_max_fds");
     // A node keeps up to 1,760 descriptors for itself (docs/operate/sizing.md, "Connections").

@@ -1,0 +1,95 @@
+// Decides whether a member has room for a client's call, whichever front end it has come by.
+//
+// A call asks, in this order, for:
+// - memory for itself and its request, which it holds until its response has left (call_memory.h);
+// - its turn under its client's rate (call_pacer.h), and among its connection's writes (write_order.h);
+// - room for what it adds: on the disk, under the quotas, and in memory for leases and users;
+// - a fair share of the requests in progress (request_shares.h).
+//
+// Each refusal is noted under the name of its limit (common/shares/refusals.h). Nothing in this folder has
+// a thread or a clock of its own, so the simulator runs all of it.
+#pragma once
+
+#include <atomic>
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "common/machine/memory_budget.h"
+#include "common/machine/mutex.h"
+#include "server/admission/client_rates.h"
+#include "server/admission/lease_room.h"
+#include "server/admission/quota_ledger.h"
+#include "server/auth/credentials.h"
+#include "store/kv_store.h"
+
+namespace raftkv::server {
+
+// Thread-safe. No function waits.
+class Admission {
+ public:
+  using Time = ClientRates::Time;
+  // Returns the user whom credentials prove, or "".
+  using FindUser = std::function<std::string(const Credentials&)>;
+
+  // `store` and `memory` must outlive this object.
+  Admission(const store::KvStore* store, MemoryBudget* memory, FindUser find_user)
+      : store_(store), memory_(memory), find_user_(std::move(find_user)), quotas_(store) {}
+
+  MemoryBudget* memory() const { return memory_; }
+  Refusals& refusals() const { return memory_->refusals(); }
+
+  // --- Rates. CallPacer applies them to a call. ---
+
+  // Returns whether any client may have a rate limit. Without rules, that takes one atomic read.
+  bool limits_rates() const {
+    const uint64_t stamp = store_->rules_stamp();
+    return stamp != 0 && stamp != stamp_without_limits_.load(std::memory_order_relaxed);
+  }
+  // Returns whose limits a call is subject to.
+  rpc::ConnectionOwner ClientOf(const Credentials& credentials) const;
+  std::vector<raftkvpb::ClientLimit> LimitsOf(const rpc::ConnectionOwner& client);
+  // Counts a call of Pace::kDeletion that has deleted nothing, with its request and response.
+  void ChargeVainDeletion(const rpc::ConnectionOwner& client, uint64_t bytes, Time now);
+  uint64_t delayed_calls() const { return delayed_calls_; }
+
+  // --- What a write adds. ---
+
+  // Refuses while a disk is full, or the data exceeds --quota-backend-bytes.
+  Status AdmitData();
+  // These two count the growth at once. node/memory_keeper.h soon replaces the count by the size of the
+  // applied state.
+  Status AdmitLeases(uint64_t leases, Holder holder);
+  Status AdmitRights(uint64_t bytes, Holder holder);
+  QuotaLedger& quotas() { return quotas_; }
+
+  // --- Large responses. Those of scans are counted in scan/scan_scheduler.h. ---
+
+  // Over HTTP, hundreds of values can wait to be turned into JSON, and nothing counts them until then.
+  Status AdmitValueForJson(size_t bytes, Holder holder);
+  // A write's response can't be refused or made again, so its keys go to a file if they are large, or
+  // if many responses wait for their clients already.
+  bool MustSpill(size_t response_bytes) const;
+  // On a full disk they stay in memory, where the next write's response must still find room.
+  bool MayKeep(size_t response_bytes, Holder holder);
+
+ private:
+  friend class CallPacer;
+
+  // Returns the rates, with the limits that are in force.
+  ClientRates& CurrentRates() RAFTKV_LOCK_RULE(requires_capability(rates_mutex_));
+
+  const store::KvStore* const store_;
+  MemoryBudget* const memory_;
+  const FindUser find_user_;
+  QuotaLedger quotas_;
+  LeaseRoom leases_{memory_};
+
+  std::atomic<uint64_t> stamp_without_limits_{0};  // of rules that are only quotas
+  std::atomic<uint64_t> delayed_calls_{0};
+  Mutex rates_mutex_;
+  ClientRates rates_ RAFTKV_GUARDED_BY(rates_mutex_);
+  uint64_t rates_stamp_ RAFTKV_GUARDED_BY(rates_mutex_) = 0;
+};
+
+}  // namespace raftkv::server

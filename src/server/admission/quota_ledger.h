@@ -1,0 +1,71 @@
+// Keeps the state of all quotas at one member, and admits a write only if it fits each of them.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/machine/mutex.h"
+#include "server/admission/quota_state.h"
+#include "store/kv_store.h"
+#include "store/mvcc/prefix_set.h"
+#include "store/records/command.h"
+
+namespace raftkv::server {
+
+// Says how much room an admitted write holds under which quotas.
+struct QuotaClaim {
+  std::vector<std::pair<std::shared_ptr<QuotaState>, store::KeysAndBytes>> rooms;
+  // Those of the rooms that the write could outgrow, if other writes change what it finds.
+  std::vector<store::GrowthBound> bounds;
+};
+
+// Thread-safe. It has no clock, and never waits for the disk.
+class QuotaLedger {
+ public:
+  using Time = QuotaState::Time;
+
+  struct Decision {
+    QuotaVerdict verdict = QuotaVerdict::kAdmit;
+    QuotaClaim claim;  // with kAdmit; it must be released
+    Status refusal;    // with kRefuse, if that is final
+  };
+  struct News {
+    std::string text;
+    bool is_warning = false;
+  };
+
+  // `store` must outlive this object.
+  explicit QuotaLedger(const store::KvStore* store);
+
+  // Returns what collects a write's growth under the present quotas.
+  store::PrefixChanges NoGrowth();
+  // Judges a write that adds `growth` now, and `most` in any state. Only a refusal that `is_final` is
+  // counted, and can make a prefix count as full.
+  Decision Decide(const store::PrefixChanges& growth, const store::PrefixChanges& most,
+                  bool is_final, Time now);
+  // Call this when the write has its result.
+  void Release(const QuotaClaim& claim);
+
+  // Looks at all quotas, and returns what has happened to them since the last call.
+  std::vector<News> Step(Time now);
+  std::vector<raftkvpb::QuotaUse> Report(Time now);
+
+ private:
+  void FollowRules() RAFTKV_LOCK_RULE(requires_capability(mutex_));
+  void Observe(QuotaState* state, Time now) const;
+
+  const store::KvStore* const store_;
+
+  Mutex mutex_;
+  uint64_t stamp_ RAFTKV_GUARDED_BY(mutex_) = 0;
+  std::map<std::string, std::shared_ptr<QuotaState>> states_ RAFTKV_GUARDED_BY(mutex_);
+  std::shared_ptr<const store::PrefixSet> prefixes_ RAFTKV_GUARDED_BY(mutex_) =
+      std::make_shared<const store::PrefixSet>(std::vector<std::string>());
+  std::vector<News> news_ RAFTKV_GUARDED_BY(mutex_);
+};
+
+}  // namespace raftkv::server
