@@ -276,7 +276,9 @@ class RangeWork : public StoreWork {
 class ServedWork : public StoreWork, public bench::UnaryCall::Caller {
  public:
   explicit ServedWork(std::string_view path)
-      : methods_{{.path = path, .is_frequent = true, .serve = [this](auto* call) { Serve(call); }}},
+      : methods_{{{path, server::CallClass::kRead},
+                  /*streams=*/false,
+                  [this](auto* call) { Serve(call); }}},
         server_(std::make_unique<server::MethodServer>(methods_, &loop_,
                                                        /*message_bytes_max=*/1 << 20)) {
     int sockets[2];

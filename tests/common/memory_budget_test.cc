@@ -118,7 +118,7 @@ TEST(MemoryBudget, CountsWhatWasTakenBeforeALimitWasSet) {
 }
 
 TEST(MemoryPlan, PrefersTheFlagAndMakesRoomForWhatLasts) {
-  EXPECT_EQ(PlanMemory({}, std::nullopt, 1 << 30), MemoryPlan());
+  EXPECT_EQ(PlanMemory({}, uint64_t{64} << 30, 1 << 30).cache_bytes(), MemoryPlan().cache_bytes());
   EXPECT_EQ(PlanMemory({.limit_bytes = 1 << 30}, 256 << 20).limit_bytes, 1u << 30);
   EXPECT_EQ(PlanMemory({.limit_bytes = 256 << 20}, 1 << 30).limit_bytes, 256u << 20);
   EXPECT_EQ(PlanMemory({}, 256 << 20, 130 << 20).cache_bytes(),

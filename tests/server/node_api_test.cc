@@ -46,7 +46,7 @@ class NodeApiTest : public RaftLoopTest {
         readers_(1, "reader"),
         api_(ServerOptions(), MemberIdentity{.id = NodeId(1)},
              PartsOf(&node_, &readers_, &lanes_, /*event_loop=*/nullptr),
-             {.room_bytes = [] { return 0; }}, {}) {}
+             {.size_limit = [](uint64_t bytes) { return bytes; }}, {}) {}
   ~NodeApiTest() override {
     lanes_.Stop();
     readers_.Stop();
@@ -279,12 +279,13 @@ class ReadThreadTest : public RaftLoopTest {
     request.set_serializable(serializable);
     std::promise<std::thread::id> thread;
     const auto ask = [&] {
-      api_.kv().Range(request, {}, [&](Status status, etcdserverpb::RangeResponse&& response) {
-        EXPECT_TRUE(status.ok()) << status;
-        EXPECT_EQ(response.count(), 1);
-        EXPECT_EQ(response.header().revision(), node_.store().revision());
-        thread.set_value(std::this_thread::get_id());
-      });
+      api_.kv().Range(request, {},
+                      [&](Status status, Large<etcdserverpb::RangeResponse>&& response) {
+                        EXPECT_TRUE(status.ok()) << status;
+                        EXPECT_EQ(response.fields.count(), 1);
+                        EXPECT_EQ(response.fields.header().revision(), node_.store().revision());
+                        thread.set_value(std::this_thread::get_id());
+                      });
     };
     if (serializable) {
       OnLoop(ask);
@@ -331,7 +332,7 @@ TEST_F(ReadThreadTest, AnotherThreadThanTheLoopLeavesItToAReader) {
   request.set_key("k");
   request.set_serializable(true);
   std::promise<std::thread::id> thread;
-  api_.kv().Range(request, {}, [&](Status, etcdserverpb::RangeResponse&&) {
+  api_.kv().Range(request, {}, [&](Status, Large<etcdserverpb::RangeResponse>&&) {
     thread.set_value(std::this_thread::get_id());
   });
   const std::thread::id answered = Await(thread.get_future());
@@ -371,9 +372,7 @@ TEST_F(NodeApiTest, EveryMethodIsServed) {
         return true;
       }
       bool Write(const google::protobuf::Message&) override { return false; }
-      void OnFinish(const Status& status, google::protobuf::Message*) override {
-        answer.set_value(status);
-      }
+      void OnFinish(const Status& status, AnyResponse*) override { answer.set_value(status); }
       std::string name;
       std::promise<Status> answer;
     };
@@ -408,9 +407,9 @@ TEST_F(ReadThreadTest, ManyReadsLeaveTheLoopItsTime) {
   OnLoop([&] {
     const auto until = std::chrono::steady_clock::now() + kPatience;
     while (node_.event_loop()->HasTime() && std::chrono::steady_clock::now() < until) {
-      api_.kv().Range(request, {}, [](Status, etcdserverpb::RangeResponse&&) {});
+      api_.kv().Range(request, {}, [](Status, Large<etcdserverpb::RangeResponse>&&) {});
     }
-    api_.kv().Range(request, {}, [&](Status, etcdserverpb::RangeResponse&&) {
+    api_.kv().Range(request, {}, [&](Status, Large<etcdserverpb::RangeResponse>&&) {
       thread.set_value(std::this_thread::get_id());
     });
   });

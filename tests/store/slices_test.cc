@@ -17,10 +17,10 @@
 namespace raftkv::store {
 namespace {
 
-constexpr SliceLimits kTinySlices{.first_slice_bytes = 3 * kVersionBytes,
-                                  .slice_bytes = 2 * kVersionBytes,
-                                  .block_bytes = 100,
-                                  .table_bytes = 1000};
+const SliceLimits kTinySlices{.first_slice_bytes = 3 * kVersionBytes,
+                              .slice_bytes = 2 * kVersionBytes,
+                              .block_bytes = 100,
+                              .table_bytes = 1000};
 
 // Lets a test act whenever a slice's file is made, and fail one read of such a file.
 class SliceFileSystem : public rocksdb::FileSystemWrapper {

@@ -1,4 +1,4 @@
-// Sorts the calls into classes, from which all their limits follow. api/call_table.cc gives each its class.
+// Sorts the calls into classes, from which all their limits follow. api/calls/call_table.cc gives each its class.
 #pragma once
 
 #include <cstdint>

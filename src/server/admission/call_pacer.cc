@@ -15,10 +15,11 @@ Status CallPacer::Admit(uint64_t request_bytes, bool is_stream, Pace pace,
                         std::optional<std::chrono::nanoseconds> timeout) {
   constexpr uint64_t kWaitingBytesMax = 32 << 20;
   const auto now = loop_->Now();
+  is_deletion_ = pace == Pace::kDeletion;
   const ClientRates::Arrival call{
       .request_bytes = request_bytes,
       .is_stream = is_stream,
-      .is_deletion = pace == Pace::kDeletion,
+      .is_deletion = is_deletion_,
       .patience = timeout.value_or(std::chrono::nanoseconds::max()),
       .waiting_bytes_max = admission_->memory_->ForBuffer(kWaitingBytesMax)};
   const MutexLock lock(&admission_->rates_mutex_);
@@ -46,7 +47,7 @@ void CallPacer::AdmitWithinStream(uint64_t request_bytes) {
 }
 
 void CallPacer::Charge(uint64_t bytes) {
-  if (!admission_->limits_rates()) return;
+  if (is_deletion_ || !admission_->limits_rates()) return;
   const auto now = loop_->Now();
   const MutexLock lock(&admission_->rates_mutex_);
   ClientRates& rates = admission_->CurrentRates();

@@ -51,6 +51,7 @@ class CallPacer {
   TaskLoop* const loop_;
   const rpc::ConnectionOwner client_;
   std::optional<uint64_t> prepaid_bytes_;  // until a call that is no stream has its response
+  bool is_deletion_ = false;
   TaskLoop::Clock::time_point until_;
   uint64_t limits_version_ = 0;  // of the limits that `until_` was computed from
   TaskLoop::Timer timer_;

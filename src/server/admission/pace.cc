@@ -16,6 +16,10 @@ bool FreesSpace(const RequestOp& op) {
                                            op.request_put().value().size() <= kRevisionDigitsMax);
 }
 
+bool ReadsOneKey(const RequestOp& op) {
+  return op.has_request_range() && op.request_range().range_end().empty();
+}
+
 }  // namespace
 
 Pace PaceOf(const google::protobuf::Message& request) {
@@ -24,9 +28,12 @@ Pace PaceOf(const google::protobuf::Message& request) {
     return range->key() == "health" && range->range_end().empty() ? Pace::kExempt : Pace::kUsual;
   }
   if (const auto* txn = dynamic_cast<const etcdserverpb::TxnRequest*>(&request)) {
-    const bool deletes = !txn->success().empty() &&
-                         std::ranges::all_of(txn->success(), FreesSpace) &&
-                         std::ranges::all_of(txn->failure(), &RequestOp::has_request_range);
+    // Kubernetes reads the key that it could not delete. More than that would be a read in disguise.
+    const auto is_of_one_key = [](const auto& compare) { return compare.range_end().empty(); };
+    const bool deletes =
+        !txn->success().empty() && std::ranges::all_of(txn->success(), FreesSpace) &&
+        std::ranges::all_of(txn->compare(), is_of_one_key) && txn->failure_size() <= 1 &&
+        std::ranges::all_of(txn->failure(), ReadsOneKey);
     return deletes ? Pace::kDeletion : Pace::kUsual;
   }
   const bool deletes = request.GetDescriptor() == etcdserverpb::DeleteRangeRequest::descriptor();

@@ -2,6 +2,7 @@
 // and their rules. raftkvd and the simulator both run it.
 #pragma once
 
+#include <deque>
 #include <functional>
 
 #include "server/admission/admission.h"
@@ -44,10 +45,13 @@ struct ClientServices {
 
   // Keeps the parts, which must outlive this object. Set `methods` and start the loop of `watch` next.
   ClientServices(const ServerOptions& options, const MemberIdentity& identity, const Parts& parts);
-  // These threads may still be ending a stream or a read, and so using the services.
-  ~ClientServices() {
+  ~ClientServices() { StopThreads(); }
+
+  // These threads may still be ending a stream or a read, and so using the services. Idempotent.
+  void StopThreads() {
     local_events.Stop();
     history.Stop();
+    watch.loop().Stop();
   }
 
   // Ends all watch and lease renewal streams, including those that are opened later. They would
@@ -59,7 +63,8 @@ struct ClientServices {
   }
 
   const int txn_ops_max;
-  Methods methods;  // from call_table.h
+  std::deque<CallSpec> stream_specs;  // a stream may outlive the front end's copy of its method
+  Methods methods;                    // from call_table.h
   CallMetrics calls;
   ActivityRecorder recorder;
   WorkerPool history{2, "history"};            // reads past changes for watches, in short steps

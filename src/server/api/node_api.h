@@ -49,8 +49,7 @@ class NodeApi {
   // These threads may still be ending a stream or a read, and so using the API classes.
   ~NodeApi() {
     activity_.Stop();
-    clients_.local_events.Stop();
-    clients_.history.Stop();
+    clients_.StopThreads();
   }
 
   Alarms& alarms() { return clients_.alarms; }

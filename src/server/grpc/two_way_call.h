@@ -134,13 +134,15 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   // The opening of the stream has paid for its first request. Only watches have further ones that count,
   // and those that cancel a watch free its memory.
   bool WaitsForRate() {
-    constexpr char kCancelTag = etcdserverpb::WatchRequest::kCancelRequestFieldNumber << 3 | 2;
-    constexpr size_t kCancelBytesMax = 13;
     return has_read_ && !requests_.empty() && !left_ && stream_ != nullptr &&
-           !(requests_.front().starts_with(kCancelTag) &&
-             requests_.front().size() <= kCancelBytesMax) &&
-           (pacer_ || stream_->MayBeLimited()) &&
+           (pacer_ || stream_->MayBeLimited()) && !CancelsWatch(requests_.front()) &&
            Pacer().DefersRequest(requests_.front().size(), [this] { TellRead(); });
+  }
+  static bool CancelsWatch(const std::string& bytes) {
+    constexpr size_t kCancelBytesMax = 13;
+    etcdserverpb::WatchRequest request;
+    return bytes.size() <= kCancelBytesMax && request.ParseFromString(bytes) &&
+           request.has_cancel_request();
   }
   void TellWritten() {
     if (!finished_) handler_->OnWritten();

@@ -24,7 +24,7 @@ WatchLoop::WatchLoop(const WatchHubOptions& options, std::chrono::milliseconds e
   store->SetAuthObserver([this] { mailbox_.Push(RightsChanged{}); });
 }
 
-WatchLoop::~WatchLoop() {
+void WatchLoop::Stop() {
   mailbox_.Close();
   if (thread_.joinable()) thread_.join();
 }

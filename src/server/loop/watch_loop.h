@@ -33,7 +33,7 @@ struct WatchLoopHooks {
   std::function<void(WatchHub*)> close_unservable_streams;
 };
 
-// Public methods are thread-safe and never block, except the destructor.
+// Public methods are thread-safe and never block, except Stop and the destructor.
 class WatchLoop final : private store::ChangeObserver, private WatchIo {
  public:
   using Clock = WatchHub::Clock;
@@ -43,8 +43,9 @@ class WatchLoop final : private store::ChangeObserver, private WatchIo {
   // anything is applied. Past changes are read on `readers`. The pointers must outlive the loop.
   WatchLoop(const WatchHubOptions& options, std::chrono::milliseconds election_timeout,
             store::KvStore* store, WorkerPool* readers, WatchLoopHooks hooks);
-  // Runs the tasks that still wait, and ends the thread.
-  ~WatchLoop() override;
+  ~WatchLoop() override { Stop(); }
+  // Runs the tasks that still wait, and ends the thread. Idempotent.
+  void Stop();
 
   void Start() {
     thread_ = std::thread([this] { Run(); });

@@ -131,6 +131,30 @@ def test_deletes_that_delete_nothing_are_limited(single):
     assert time.monotonic() - start > 0.9  # the first 21 pass at once
 
 
+def test_a_list_in_a_transaction_that_could_delete_is_limited(single):
+    limit(single, OWN, "--bytes=1kB")
+    single.client.put(b"large", bytes(1_000_000))
+    never = rpc.Compare(key=b"large", target="VERSION", result="EQUAL", version=0)
+    assert "is limited to" in error_of(single.client.txn, [never], [op_delete(b"k")], [op_range(b"a", b"z")])[1]
+
+
+def test_what_a_delete_returns_is_not_held_against_later_calls(single):
+    single.client.put(b"large", bytes(1_000_000))
+    limit(single, OWN, "--bytes=1kB")
+    assert single.client.delete(b"large", prev_kv=True).prev_kvs
+    single.client.put(b"k", b"v")
+
+
+def test_a_watch_that_begins_like_a_cancel_is_limited(single):
+    limit(single, OWN, "--requests=20")
+    cancel_then_create = bytes.fromhex("1200" "0a030a0161")  # of two fields in a oneof, the last counts
+    start = time.monotonic()
+    responses = single.client.channel.stream_stream("/etcdserverpb.Watch/Watch")(iter([cancel_then_create] * 42))
+    assert all(rpc.WatchResponse.FromString(next(responses)).created for _ in range(42))
+    responses.cancel()
+    assert time.monotonic() - start > 0.9  # the first 21 pass at once
+
+
 def test_a_limit_on_a_misspelt_user_is_refused(single):
     auth.add_users(single.client)
     refused = run_raftkvctl([single], "limit", "set", "--user=uu", "--requests=5")

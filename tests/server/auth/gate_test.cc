@@ -566,8 +566,8 @@ TEST_F(GateTest, AddingAUserWithoutANameIsNotToldToTryAgain) {
 class BareGateTest : public GateTest {
  protected:
   using Range = etcdserverpb::RangeRequest;
-  static constexpr CallKind kRead{"/read", /*changes=*/false};
-  static constexpr CallKind kWrite{"/write", /*changes=*/true};
+  static inline const CallSpec kRead{"/read", CallClass::kRead};
+  static inline const CallSpec kWrite{"/write", CallClass::kWrite};
 
   BareGateTest() {
     recent_.emplace();
@@ -605,15 +605,24 @@ class BareGateTest : public GateTest {
     meanwhile_ = [=, this] { Change(method, request); };
   }
 
+  // Returns the rules of the first call in the table that takes such a request.
+  const RequestRules* RulesOf(const Message& request) {
+    for (const Method& method : api_->methods()) {
+      const std::unique_ptr<Message> taken(method.rules->make_request());
+      if (taken->GetDescriptor() == request.GetDescriptor()) return method.rules;
+    }
+    return nullptr;
+  }
   // Passes a call through the gate. If it is admitted, it is served with `result` and `answer`.
   template <typename Request, typename Response = etcdserverpb::RangeResponse>
-  Status Pass(const CallKind& kind, const std::string& text, const std::string& token,
+  Status Pass(CallSpec spec, const std::string& text, const std::string& token,
               const std::string& answer = "", const Status& result = Status::Ok()) {
     TextCall call(text, token, &*recent_);
     Request request;
     call.Read(&request);
+    spec.rules = RulesOf(request);
     gate_->Pass<Response>(
-        &call, kind, request,
+        &call, spec, request,
         [&](const Request& admitted, const RequestContext&, const Done<Response>& done) {
           EXPECT_EQ(MessageText(admitted), MessageText(request));
           ++served_;
@@ -638,7 +647,9 @@ class BareGateTest : public GateTest {
   static constexpr char kLimitedList[] = R"(members { ID: 1 clientURLs: "c" })";
 
   const Alarms alarms_{&node_.store()};
-  RequestPath path_{{}, &alarms_, &node_.store(), &node_.loop(), nullptr, &readers_, &lanes_};
+  Admission admission_{&node_.store(), StandaloneBudget(), nullptr};
+  RequestPath path_{{},      &alarms_,  &node_.store(), &admission_, &node_.loop(),
+                    nullptr, &readers_, &lanes_};
   std::unique_ptr<AuditLog> audit_;
   std::optional<Gate> gate_;
   std::function<void()> meanwhile_;
@@ -723,9 +734,11 @@ TEST_F(BareGateTest, AStartingMemberTellsClientsOnlyItsStatus) {
   RequestContext client;
   RequestContext own = OwnContext();
   EXPECT_FALSE(gate_->auth_is_off());
-  EXPECT_EQ(gate_->Decide(&client, Range()), ErrCatchingUp());
-  EXPECT_EQ(gate_->Decide(&client, etcdserverpb::StatusRequest()), Status::Ok());
-  EXPECT_EQ(gate_->Decide(&own, Range()), Status::Ok());
+  const Method& get = *FindMethod(api_->methods(), "/etcdserverpb.KV/Range");
+  const Method& status = *FindMethod(api_->methods(), "/etcdserverpb.Maintenance/Status");
+  EXPECT_EQ(gate_->Decide(get, &client, Range()), ErrCatchingUp());
+  EXPECT_EQ(gate_->Decide(status, &client, etcdserverpb::StatusRequest()), Status::Ok());
+  EXPECT_EQ(gate_->Decide(get, &own, Range()), Status::Ok());
   EXPECT_EQ(ListMembers(""), kLimitedList);
 }
 

@@ -43,16 +43,16 @@ class MethodMaker {
   Method TwoWay(CallSpec spec, bool streams, Api* api, void (Api::*serve)(StreamCall*)) const {
     spec.rules = &kRulesOf<Request, Right>;
     Method method = Declare(spec, streams);
-    method.serve_stream = [s = services_, spec, api, serve,
-                           counts =
-                               services_->calls.Add(spec.path, "bidi_stream")](StreamCall* call) {
-      call->timer.Start(counts);
-      call->spec = &spec;
-      s->gate.Recognize(&call->context);
-      if (call->context.caller) call->user = call->context.caller->user;
-      ++s->recorder.CountsOf(SenderOf(call->context))->calls;
-      (api->*serve)(call);
-    };
+    method.serve_stream =
+        [s = services_, spec = &services_->stream_specs.emplace_back(spec), api, serve,
+         counts = services_->calls.Add(spec.path, "bidi_stream")](StreamCall* call) {
+          call->timer.Start(counts);
+          call->spec = spec;
+          s->gate.Recognize(&call->context);
+          if (call->context.caller) call->user = call->context.caller->user;
+          ++s->recorder.CountsOf(SenderOf(call->context))->calls;
+          (api->*serve)(call);
+        };
     return method;
   }
 

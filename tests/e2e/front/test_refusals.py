@@ -1,0 +1,63 @@
+"""A refusal keeps etcd's error, and the log, a metric and `doctor` name the limit and who holds it."""
+
+import grpc
+import pytest
+from harness import auth
+from harness.lease import Leases, Renewals
+from harness.tools import raftkvctl, run_raftkvctl
+from harness.wait import wait_until
+from harness.watch import WatchStream
+
+pytestmark = pytest.mark.raftkv_only
+
+AS_ROOT = f"--user=root:{auth.ROOT_PASSWORD}"
+
+
+def doctor(node, login):
+    return run_raftkvctl([node], login, "doctor").stdout.decode()
+
+
+def refuse_a_watch(_node, user):
+    with WatchStream(user, user.metadata) as stream:
+        assert any(stream.create(b"a").canceled for _ in range(20))
+
+
+def refuse_a_rate(node, user):
+    raftkvctl([node], AS_ROOT, "limit", "set", "--user=u", "--bytes=100")
+    user.put(b"a", b"v" * 5000)
+    assert "too many requests" in auth.outcome(user.put, b"a", b"v")
+
+
+def refuse_a_key(node, user):
+    raftkvctl([node], AS_ROOT, "quota", "set", "a", "--keys=1")
+    user.put(b"a1", b"")
+    assert "quota exceeded" in auth.outcome(user.put, b"a2", b"")
+
+
+@pytest.mark.parametrize("limit, refuse", [
+    ("watches", refuse_a_watch), ("rate", refuse_a_rate), ("quota", refuse_a_key)])
+def test_the_log_a_metric_and_doctor_name_the_limit_and_its_holder(make_cluster, limit, refuse):
+    node = make_cluster(1, max_watches=8).start().nodes[0]
+    _, user = auth.enable(node.client)
+    assert node.metric(f'raftkv_refusals_total{{limit="{limit}"}}') == 0
+    refuse(node, user)
+    assert node.metric(f'raftkv_refusals_total{{limit="{limit}"}}') >= 1
+    node.wait_for_log(f"refused clients at the limit '{limit}'")
+    assert "holder=u@127.0.0.1" in node.log_text()
+    wait_until(lambda: "u@127.0.0.1 held the most" in doctor(node, AS_ROOT), "doctor names the holder")
+    assert node.metric(f'raftkv_limit_holder{{address="127.0.0.1",limit="{limit}"}}') == 1
+    told_to_user = doctor(node, f"--user=u:{auth.PASSWORD}")
+    assert f"at the limit '{limit}'" in told_to_user and "held the most" not in told_to_user
+
+
+def test_renewals_before_a_forbidden_one_get_their_responses(make_cluster):
+    root, user = auth.enable(make_cluster(3).start().follower().client)
+    own, forbidden = Leases(user).grant(60).ID, Leases(root).grant(60).ID
+    root.put(b"secret", b"", lease=forbidden)
+    for _ in range(10):
+        with Renewals(Leases(user)) as renewals:
+            for lease in (own, own, own, forbidden):
+                renewals.send(lease)
+            assert [next(renewals.answers).TTL for _ in range(3)] == [60] * 3
+            with pytest.raises(grpc.RpcError, match="permission denied"):
+                next(renewals.answers)
