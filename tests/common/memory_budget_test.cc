@@ -106,9 +106,10 @@ TEST(MemoryBudget, AdmitsOneRequestBeyondThePoolIfMemoryIsFree) {
   EXPECT_FALSE(budget.Take(MemoryBudget::kRequests, 1 << 20));
 }
 
-TEST(MemoryBudget, CountsWhatWasTakenBeforeALimitWasSet) {
-  MemoryBudget budget(0, 0, [] { return 0; });
+TEST(MemoryBudget, CountsWhatWasTakenBeforeTheLimitChanged) {
+  MemoryBudget budget;
   uint64_t seen = 0;
+  EXPECT_TRUE(budget.HasChanged(&seen));
   budget.Add(MemoryBudget::kScans, 1000);
   EXPECT_FALSE(budget.HasChanged(&seen));
   budget.SetLimit(256 << 20, 90 << 20, 0);
@@ -128,13 +129,14 @@ TEST(MemoryPlan, PrefersTheFlagAndMakesRoomForWhatLasts) {
 TEST(MemoryPlan, ShrinksAtOnceAndGrowsOnlyAfterAWhile) {
   const MemoryPlan small = PlanMemory({}, 256 << 20);
   const auto at = [](int seconds) { return MemoryPlanner::Time(std::chrono::seconds(seconds)); };
-  MemoryPlanner planner(MemoryPlan{});
+  const MemoryPlan large = PlanMemory({}, kUsualMachineBytes);
+  MemoryPlanner planner(large);
   EXPECT_TRUE(planner.Step(small, at(0)));
-  EXPECT_FALSE(planner.Step({}, at(1)));
+  EXPECT_FALSE(planner.Step(large, at(1)));
   EXPECT_FALSE(planner.Step(small, at(2)));
-  EXPECT_FALSE(planner.Step({}, at(5)));
+  EXPECT_FALSE(planner.Step(large, at(5)));
   EXPECT_EQ(planner.plan(), small);
-  EXPECT_TRUE(planner.Step({}, at(8)));
+  EXPECT_TRUE(planner.Step(large, at(8)));
 }
 
 TEST(BufferPool, ReusesABufferOnlyAfterItsLastUserAndFreesItSoon) {

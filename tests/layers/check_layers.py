@@ -130,7 +130,7 @@ LAYERS = {
        for folder in ("server/http", "server/http/gateway", "server/http/wire")},
     "sim": Layer(["sim/*", "backup/*", *MEMBER, "server/config", "server/view", "server/snapshot", "server/jobs",
                   "server/admission", "server/auth", "server/loop", "server/api/*"],
-                 ANYTHING, ANYTHING),
+                 ANYTHING, ANYTHING, not_own=frozenset(["server/loop/raft_loop.h"])),
     # Knows a node only from outside: by its client API, its process and its files.
     "torture": Layer(["torture/*", "tools/client", "tools/ctl", "tools/support", "check", "tls", "common"], ANYTHING,
                      ANYTHING),

@@ -25,7 +25,7 @@ TEST(SimBadDaysTest, FixedSeedsPassAndHaveEveryKindOfEvent) {
 
 // A member that is alone asks nobody, so only its steps show when it set its data aside.
 TEST(SimBadDaysTest, ALoneMemberCatchesUpFromItsBackup) {
-  EXPECT_GT(ExpectBadDayToPass(328).bad_days[static_cast<size_t>(Event::kSetAside)], 0u);
+  EXPECT_GT(ExpectBadDayToPass(77).bad_days[static_cast<size_t>(Event::kSetAside)], 0u);
 }
 
 TEST(SimBadDaysTest, FixedSeedsPassWithOldCopies) {

@@ -69,6 +69,9 @@ class FrontEnd::UnaryCall final : public server::ServerCall {
  private:
   void OnFinish(const Status& status, server::AnyResponse* response) override {
     Answer answer{.request = asked.request, .status = status};
+    const bool is_damage = status.code() == Code::kIoError || status.code() == Code::kCorruption;
+    // The alarm CORRUPT has that code too.
+    if (is_damage && front_->services_->alarms.CheckWrite().ok()) front_->read_failure_ = status;
     // The memory of a list counts until a slow client has read it.
     const auto kind = status.ok() && response->is_counted() ? SimWorkers::kSlow : SimWorkers::kLoop;
     const auto message =
@@ -140,11 +143,6 @@ void FrontEnd::Call(ClientCall call) {
 
 void FrontEnd::Respond(const UnaryCall& call, Answer answer, EncodedMessage encoded) {
   const int64_t revision_at_end = std::exchange(answer.revision, 0);
-  const Code code = answer.status.code();
-  if ((code == Code::kIoError || code == Code::kCorruption) && read_failure_.ok() &&
-      services_->alarms.CheckRead().ok()) {
-    read_failure_ = answer.status;
-  }
   if (answer.status.ok()) {
     answer.response = MessageReader(std::move(encoded)).ReadRest().value();
     ReadFields(call.asked.path, &answer);

@@ -88,7 +88,7 @@ class FrontEnd final : public TaskLoop {
   std::vector<WatchOutput> TakeWatchOutput();
   // Returns a request that was applied out of its connection's order, if there was one.
   std::optional<uint64_t> reordered() const { return reordered_; }
-  // Returns the first error with which the store has failed a read.
+  // Returns an error with which the store has failed a read.
   const Status& read_failure() const { return read_failure_; }
 
   Clock::time_point next_timer() const;

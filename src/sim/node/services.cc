@@ -10,6 +10,18 @@
 #include "store/records/command.h"
 
 namespace raftkv::sim {
+namespace {
+
+// The process holds just what its clients are counted with.
+std::unique_ptr<MemoryBudget> NewBudget(uint64_t limit_bytes) {
+  const auto self = std::make_shared<const MemoryBudget*>();
+  auto budget = std::make_unique<MemoryBudget>(
+      limit_bytes, /*cache_bytes=*/0, [self] { return (*self)->used(MemoryBudget::kClients); });
+  *self = budget.get();
+  return budget;
+}
+
+}  // namespace
 
 void AdmissionCounts::Add(const AdmissionCounts& other) {
   writes_delayed += other.writes_delayed;
@@ -20,8 +32,8 @@ void AdmissionCounts::Add(const AdmissionCounts& other) {
 
 Services::Services(SimNode* node, const server::Replica* replica, store::KvStore* store,
                    uint64_t seed, std::function<void(NodeId, const peer::v1::Frame&)> send)
-    : Services(std::make_unique<MemoryBudget>(node->options().memory_bytes, 0, [] { return 0; }),
-               node, replica, store, seed, std::move(send)) {}
+    : Services(NewBudget(node->options().memory_bytes), node, replica, store, seed,
+               std::move(send)) {}
 
 Services::Services(std::unique_ptr<MemoryBudget> memory, SimNode* node,
                    const server::Replica* replica, store::KvStore* store, uint64_t seed,

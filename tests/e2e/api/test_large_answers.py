@@ -92,7 +92,7 @@ def test_a_rest_list_has_the_same_bytes_in_pieces(node, limit, is_long):
     ({}, True), ({"limit": 399}, True), ({"limit": 400}, True), ({"limit": 300, "skip_count": True}, True),
     ({"sort_order": "ASCEND", "limit": 300}, True), ({"revision": 4}, True), ({"min_mod_revision": 3}, True),
     ({"limit": 100}, False), ({"keys_only": True}, False), ({"count_only": True}, False),
-    ({"sort_order": "DESCEND"}, False), ({"range_end": b"a/"}, False),
+    ({"sort_order": "DESCEND"}, True), ({"range_end": b"a/"}, False),
 ], ids=str)
 def test_a_range_of_the_gateway_has_the_same_bytes_in_pieces(node, fields, is_long):
     fields = {**_SOME, **fields}

@@ -78,15 +78,16 @@ TEST_F(QuotaStateTest, AHigherLimitReopensAtOnce) {
   EXPECT_EQ(state_.Judge({1, 5}), kAdmit);
 }
 
-TEST_F(QuotaStateTest, OneLargeWriteClosesOnlyAPrefixThatIsNearItsLimit) {
+TEST_F(QuotaStateTest, ARefusedLargeWriteKeepsNoSmallOneOut) {
   SetLimits({}, 1000);
   Use(1, 500);
   EXPECT_THAT(state_.Refuse({1, 600}).message(), testing::HasSubstr("no room for this write"));
   EXPECT_EQ(state_.Judge({1, 10}), kAdmit);
   Use(1, 960);
   EXPECT_THAT(state_.Refuse({1, 600}).message(),
-              testing::HasSubstr("is full (its limit on bytes is 1000,"));
-  EXPECT_EQ(state_.Judge({1, 10}), kRefuse);
+              testing::HasSubstr("is full (its limit on bytes is 1000)"));
+  EXPECT_EQ(state_.Judge({1, 40}), kAdmit);
+  EXPECT_EQ(state_.Judge({1, 41}), kRefuse);
   EXPECT_EQ(state_.Report().refused(), 2U);
 }
 

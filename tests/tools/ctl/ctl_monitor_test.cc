@@ -90,6 +90,7 @@ TEST_F(MonitorTest, DoctorWarnsOfRefusalsAtLimits) {
   raftkvpb::LimitRefusals* const refusals = Report(1).add_refusals();
   refusals->set_limit("watches");
   refusals->set_what("the number of watches");
+  refusals->set_advice("Raise --max-watches.");
   refusals->set_count(3);
   refusals->set_holder("app@10.0.0.7");
   refusals->set_last_ms(Report(1).time_ms() - 5000);
