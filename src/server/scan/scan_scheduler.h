@@ -137,7 +137,8 @@ class ScanScheduler {
 
   // Returns whether scans compete for memory, so that each should keep little of its answer there.
   bool is_crowded() const {
-    return stats_.unsent_bytes >= limits_.shared_bytes || waiting_long_ > 0;
+    constexpr size_t kLongAnswerBytes = 16 << 20;  // a guess for a scan that has not ended yet
+    return stats_.unsent_bytes + waiting_long_ * kLongAnswerBytes >= limits_.shared_bytes;
   }
   // Returns whether `holder` has so little memory that it may use the reserve.
   bool MayBorrowSlice(Holder holder) const;

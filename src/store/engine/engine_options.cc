@@ -120,10 +120,11 @@ rocksdb::BlockBasedTableOptions TableOptions(const std::shared_ptr<rocksdb::Cach
   // of keys, and a miss reads 4 KiB instead of a whole table's filter.
   table.cache_index_and_filter_blocks = true;
   table.cache_index_and_filter_blocks_with_high_priority = true;
-  // No part of an index is pinned, because it holds whole keys, and these can be of any size.
+  // An index holds whole keys, which can be of any size. So only those of flushed tables are pinned:
+  // there are few of them, and every read looks at each.
   table.metadata_cache_options = {
-      .top_level_index_pinning = rocksdb::PinningTier::kNone,
-      .partition_pinning = rocksdb::PinningTier::kNone,
+      .top_level_index_pinning = rocksdb::PinningTier::kFlushedAndSimilar,
+      .partition_pinning = rocksdb::PinningTier::kFlushedAndSimilar,
       .unpartitioned_pinning = rocksdb::PinningTier::kFlushedAndSimilar};
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.metadata_block_size = 4096;

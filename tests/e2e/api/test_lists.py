@@ -56,7 +56,7 @@ def pods(cluster):
 @pytest.fixture
 def held(make_cluster):
     """A node with 40 MB of pods, and a client that takes only as much of a stream as it is asked for."""
-    node = make_cluster(1).start().nodes[0]
+    node = make_cluster(1, memory_limit_bytes="16GiB").start().nodes[0]  # whatever this machine has
     fill(node.client, 5000)
     with Client(node.client.address, options={"grpc.http2.bdp_probe": 0}) as slow:
         yield node, slow

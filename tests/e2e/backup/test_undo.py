@@ -195,7 +195,7 @@ def test_keys_that_change_meanwhile_are_left_alone(node, client, prefix):
     code, out, err = undo_with_pause(
         node, prefix, lambda: [client.put(prefix + key, value) for key, value in theirs.items()], "--at", then)
     assert code == 1 and "and 254 more" in out and "301 put back" in out
-    assert re.findall(r'/(\w+)" has changed meanwhile', err) == ["0000", "0200", "new"]
+    assert re.findall(r'/(\w+)" has changed meanwhile', err) == ["0000", "new", "0200"]  # what frees room is first
     assert contents(client, prefix) == {**before, **theirs}
 
 

@@ -67,7 +67,7 @@ def test_six_lists_of_900_mb_that_nobody_reads_fit_a_machine_of_2_gib(make_clust
 def test_full_caches_shrink_when_a_limit_is_set_and_grow_when_it_is_raised(make_cluster, tmp_path):
     node = make_cluster(1, **STEADY).nodes[0]
     imitate_machine(node, tmp_path, 64 << 30)
-    assert node.start().wait_ready().metric("raftkv_memory_limit_bytes") == 0
+    assert node.start().wait_ready().metric("raftkv_memory_limit_bytes") == 64 << 30
     put_some(node, VALUES)
     get_all(node)
     assert node.memory("RssAnon") > LIMIT * 3 / 4

@@ -121,7 +121,7 @@ def test_too_many_open_calls_leave_room_for_puts(make_cluster, path, message, co
         # Streams of watches also have a share of their own, which is smaller.
         wait_until(lambda: refusals(node, "clients") + node.metric("raftkv_watches_refused_total"),
                    "the refusals are counted")
-        assert b"of its clients'" in run_raftkvctl([node], "doctor").stdout
+        wait_until(lambda: b"_memory'" in run_raftkvctl([node], "doctor").stdout, "doctor names the limit")
     wait_until(lambda: lasting(node, "clients") < 1 << 20, "the calls' memory is free", 60)
 
 

@@ -56,31 +56,29 @@ class StepWriter {
     // Kubernetes deletes an object whose owner is missing, and owners are created first.
     if (choices_.deleted_only) RAFTKV_RETURN_IF_ERROR(steps->SortByCreation());
     // In this order, no state on the way is larger than both the first and the last. So quotas hold it.
-    RAFTKV_RETURN_IF_ERROR(WriteSome(steps, /*that_free_room=*/true, &progress));
-    return WriteSome(steps, /*that_free_room=*/false, &progress);
+    std::vector<Step> batch;
+    size_t bytes = 0;
+    for (const bool frees_room : {true, false}) {
+      RAFTKV_RETURN_IF_ERROR(steps->Rewind());
+      for (;;) {
+        RAFTKV_ASSIGN_OR_RETURN(std::optional<Step> step, steps->Next());
+        if (!step) break;
+        if (!step->writes() || step->frees_room != frees_room) continue;
+        const size_t more = 2 * step->kv.key().size() + step->kv.value().size();
+        if (batch.size() == kBatchStepsMax || bytes + more > kBatchBytesMax) {
+          RAFTKV_RETURN_IF_ERROR(Write(batch));
+          progress.Add(batch.size());
+          batch.clear();
+          bytes = 0;
+        }
+        bytes += more;
+        batch.push_back(*std::move(step));
+      }
+    }
+    return Write(batch);
   }
 
  private:
-  Status WriteSome(StepFile* steps, bool that_free_room, Progress* progress) {
-    RAFTKV_RETURN_IF_ERROR(steps->Rewind());
-    std::vector<Step> batch;
-    size_t bytes = 0;
-    for (;;) {
-      RAFTKV_ASSIGN_OR_RETURN(std::optional<Step> step, steps->Next());
-      if (step && (!step->writes() || step->frees_room != that_free_room)) continue;
-      const size_t more = step ? 2 * step->kv.key().size() + step->kv.value().size() : 0;
-      if (!step || batch.size() == kBatchStepsMax || bytes + more > kBatchBytesMax) {
-        RAFTKV_RETURN_IF_ERROR(Write(batch));
-        progress->Add(batch.size());
-        batch.clear();
-        bytes = 0;
-      }
-      if (!step) return Status::Ok();
-      bytes += more;
-      batch.push_back(*std::move(step));
-    }
-  }
-
   // Halves a batch that fails, until the keys that are to blame stand alone.
   Status Write(std::span<Step> steps) {
     if (steps.empty()) return Status::Ok();
