@@ -223,6 +223,7 @@ def test_a_branch_that_comes_true_at_the_last_moment_is_taken_if_it_fits(make_cl
     """Without the flag, the transaction adds nothing. It never has room for all its branches."""
     [node] = make_cluster(1).start().nodes
     set_quota(node, "/fits/", "--keys=40")
+    node.status()  # gRPC may send the calls that wait for its connection in any order
     stub = rpc.KVStub(node.client.channel)
     for number in range(20):
         flag = b"flag%d" % number
