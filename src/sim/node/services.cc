@@ -53,6 +53,7 @@ Services::Services(std::unique_ptr<MemoryBudget> memory, SimNode* node,
                .send = std::move(send),
                .last_expiry_cost = [] { return std::chrono::microseconds(100); }}) {
   server::ServerOptions flags;
+  flags.max_txn_ops = 100'000;  // large transactions keep members busy, and fill disks
   flags.election_timeout_ms = node->options().lease.election_timeout.count();
   server::ClientServices::Parts parts{.store = store,
                                       .raft = this,
