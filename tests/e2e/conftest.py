@@ -15,7 +15,7 @@ from collections.abc import Callable
 
 import pytest
 from harness import cluster as cluster_module
-from harness import tiers
+from harness import production, tiers
 from harness.auth import secrets
 from harness.cluster import ETCD, REPO, STEADY, Cluster
 from harness.sanitizers import patient
@@ -60,8 +60,16 @@ def pytest_collection_modifyitems(items):
             item.add_marker(pytest.mark.skip(reason="etcd does not have it"))
 
 
+@pytest.hookimpl(tryfirst=True)  # before any fixture
 def pytest_runtest_setup(item):
     tiers.test_has_perf_marker = any(map(item.get_closest_marker, ("perf", "quiet")))
+    marker = item.get_closest_marker("insecure")
+    assert not marker or marker.args, "the marker insecure needs a reason"
+    production.is_default = not marker and not ETCD
+    for name, value in production.client_environment().items():
+        os.environ.pop(name, None)
+        if production.is_default:
+            os.environ[name] = value
 
 
 def pytest_sessionfinish(session, exitstatus):

@@ -7,11 +7,10 @@ they know what to expect.
 import json
 import subprocess
 
-import etcd3
 import grpc
 import pytest
 from etcd3 import etcdrpc as rpc
-from harness import raw_grpc
+from harness import production, raw_grpc
 from harness.client import RpcFailed, error_of, op_delete, op_put, op_range, op_txn, prefix_end
 from harness.wait import wait_until
 
@@ -54,8 +53,8 @@ def test_member_list(cluster):
     by_name = {m.name: m for m in members}
     for node in cluster.nodes:
         member = by_name[node.name]
-        assert list(member.clientURLs) == [f"http://{node.address}"]
-        assert list(member.peerURLs) == [f"http://127.0.0.1:{node.peer_port}"]
+        assert list(member.clientURLs) == [node.client_url]
+        assert list(member.peerURLs) == [node.peer_url]
         assert member.ID == node.status().header.member_id
 
 
@@ -415,7 +414,7 @@ def test_etcdctl_cluster_commands(cluster):
     etcdctl(cluster, "endpoint", "health")
     table = etcdctl(cluster, "member", "list")
     for node in cluster.nodes:
-        assert f"started, {node.name}, http://127.0.0.1:{node.peer_port}" in table
+        assert f"started, {node.name}, {node.peer_url}" in table
 
 
 # python3-etcd3.
@@ -423,8 +422,7 @@ def test_etcdctl_cluster_commands(cluster):
 
 @pytest.fixture
 def python_client(cluster):
-    host, port = cluster.nodes[1].address.split(":")
-    client = etcd3.client(host, int(port), timeout=10)
+    client = production.python_etcd3(cluster.nodes[1].client_port)
     yield client
     client.close()
 

@@ -1,7 +1,6 @@
 """raftkvd in etcd's place: started with its flags and variables, probed, monitored, and called by the
 pages of a web site."""
 
-import http.client
 import json
 import socket
 import subprocess
@@ -26,6 +25,7 @@ def without_own_flags(node):
 # --- Flags and variables --------------------------------------------------------------------------
 
 
+@pytest.mark.insecure("has only the flags of etcd's tutorial")
 def test_the_tutorials_cluster_starts(make_cluster):
     """Three members on one machine, as etcd's own Procfile starts them."""
     cluster = make_cluster(3)
@@ -49,6 +49,7 @@ def test_the_environment_sets_flags(make_cluster):
     assert node.data_dir.is_dir()
 
 
+@pytest.mark.insecure("sets up TLS by itself")
 def test_the_manifest_of_kubernetes_starts(make_cluster, tmp_path):
     """kubeadm's: clients need certificates, and the kubelet probes a plain port without any."""
     ca = Authority(tmp_path / "ca")
@@ -119,6 +120,7 @@ def test_history_is_compacted_whoever_leads(make_cluster, flags):
 # --- Probes and monitors --------------------------------------------------------------------------
 
 
+@pytest.mark.insecure("has only the flags of etcd's tutorial")
 def test_the_metrics_port_serves_nothing_else(make_cluster):
     node = make_cluster(1).nodes[0]
     node.start(**without_own_flags(node)).wait_ready()
@@ -210,6 +212,7 @@ def allowed_origin(reply):
     return reply.headers.get("access-control-allow-origin")
 
 
+@pytest.mark.insecure("host names are checked only without TLS")
 def test_only_invited_sites_may_use_a_node(make_cluster):
     node = make_cluster(1, cors=SITE).start().nodes[0]
     key = {"key": b64(b"k"), "value": b64(b"v")}
@@ -227,7 +230,7 @@ def test_only_invited_sites_may_use_a_node(make_cluster):
         assert (reply.status, allowed_origin(reply)) == (status, SITE), reply
 
     # The first piece of a stream, and nothing else of it.
-    connection = http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=10)
+    connection = node.open_http(timeout_s=10)
     connection.request("GET", "/v1/watch?key=k&from=1", headers=invited)
     answer = connection.getresponse()
     assert answer.getheader("Access-Control-Allow-Origin") == SITE

@@ -4,7 +4,7 @@ import concurrent.futures
 
 import pytest
 from etcd3 import etcdrpc as rpc
-from harness.client import Client, attempt, op_put
+from harness.client import attempt, op_put
 from harness.cluster import STEADY
 from harness.lease import Leases, Renewals
 from harness.wait import wait_until
@@ -17,7 +17,7 @@ _TTL_S = 8
 
 def grant_on_own_connection(node, number):
     """Each lease gets a key, which shows when its turn comes."""
-    with Client(node.address, timeout_s=60) as client:
+    with node.connect(timeout_s=60) as client:
         stub = rpc.LeaseStub(client.channel)
         calls = [stub.LeaseGrant.future(rpc.LeaseGrantRequest(TTL=_TTL_S), timeout=60, wait_for_ready=True)
                  for _ in range(_LEASES_EACH)]

@@ -4,7 +4,6 @@ RAFTKV_E2E_ETCD=/usr/bin/etcd runs the same against etcd 3.4.
 """
 
 import contextlib
-import http.client
 import itertools
 import json
 import subprocess
@@ -111,7 +110,7 @@ def test_curl_sends_a_large_value(node, key):
     body = json.dumps({"key": key, "value": b64(b"x" * (1 << 20))})
     done = subprocess.run(
         ["curl", "-sS", "--max-time", "10", "-w", "%{http_code}", "-o", "/dev/null", "-d", "@-",
-         f"http://{node.address}/v3/kv/put"], input=body.encode(), capture_output=True, check=True)
+         f"{node.client_url}/v3/kv/put"], input=body.encode(), capture_output=True, check=True)
     assert done.stdout == b"200"
     assert len(get(node, "/v3/kv/range", {"key": key})["kvs"][0]["value"]) == len(b64(b"x" * (1 << 20)))
 
@@ -133,8 +132,10 @@ def test_apisix_requests(node, key):
 
 
 @pytest.mark.raftkv_only
-def test_refusals_before_the_call(node):
+@pytest.mark.insecure("host names are checked only without TLS")
+def test_refusals_before_the_call(make_cluster):
     """They have the same form, or Patroni would not see that it can try again."""
+    (node,) = make_cluster(1).start().nodes
     refused(ask(node, "/v3/kv/range", {}, headers={"Host": "elsewhere.example"}), 421, 7)
     refused(ask(node, "/v3/kv/range", {}, headers={"Content-Encoding": "gzip"}), 415, 3)
 
@@ -189,7 +190,7 @@ def test_locks_end_with_their_connection(node):
     name = b64(b"lock%d" % next(_unique))
     held = get(node, "/v3/lock/lock", {"name": name})["key"]
     waiting = {"key": name, "range_end": b64(b"lock\xff"), "count_only": True}
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.client_port)) as leaving:
+    with contextlib.closing(node.open_http(node.client_port)) as leaving:
         leaving.request("POST", "/v3/lock/lock", json.dumps({"name": name}))
         wait_until(lambda: get(node, "/v3/kv/range", waiting)["count"] == "2", "the second client waits")
         leaving.sock.settimeout(0.3)
@@ -218,7 +219,7 @@ def test_elections(node):
 def test_members(cluster, node):
     listed = get(node, "/v3/cluster/member/list")["members"]
     urls = {member["name"]: member["clientURLs"] for member in listed}
-    assert urls == {n.name: [f"http://{n.address}"] for n in cluster.nodes}
+    assert urls == {n.name: [n.client_url] for n in cluster.nodes}
     url = f"http://127.0.0.1:{free_port()}"
 
     def add():

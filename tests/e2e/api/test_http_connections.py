@@ -9,7 +9,7 @@ from harness.raw_http import RawConnection
 from harness.tiers import assert_memory_below, generous
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("thousands of TLS handshakes would triple its time")]
 _unique = itertools.count(1)
 
 METHODS = ("GET", "HEAD", "POST", "PUT", "DELETE", "PATCH", "OPTIONS", "TRACE", "CONNECT", "BREW")

@@ -17,6 +17,7 @@ from harness.client import op_put
 from harness.cluster import BIN_DIR, Cluster
 from harness.gateway import ask, b64
 from harness.http import call, reply_of
+from harness.production import BROKEN_OFF
 from harness.sanitizers import patient
 from harness.tools import raftkvctl
 from harness.wait import wait_until
@@ -47,10 +48,8 @@ def compact_json(value, **options):
 @contextlib.contextmanager
 def begun(node, path=_LIST_ALL, body=None, version="1.1", headers=""):
     """Yields an answer of which only the head is read, and that the node can't send to its end yet."""
-    with socket.socket() as connection:
+    with node.open_socket(node.http_port, patient(20)) as connection:
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
-        connection.settimeout(patient(20))
-        connection.connect(("127.0.0.1", node.http_port))
         text = json.dumps(body) if body else ""
         connection.sendall(f"{'POST' if body else 'GET'} {path} HTTP/{version}\r\nHost: localhost\r\n{headers}"
                            f"Content-Length: {len(text)}\r\n\r\n{text}".encode())
@@ -76,7 +75,7 @@ def test_a_rest_list_has_the_same_bytes_in_pieces(node, limit, is_long):
         "kvs": [{"key": b64(kv.key), "value": b64(kv.value), "create_revision": kv.create_revision,
                  "mod_revision": kv.mod_revision, "version": kv.version} for kv in whole.kvs],
         "more": True, "next": urllib.parse.quote(whole.kvs[-1].key, safe=""), "revision": whole.header.revision}
-    connection = http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=patient(20))
+    connection = node.open_http(timeout_s=patient(20))
     with contextlib.closing(connection):
         for method in ("GET", "HEAD", "GET"):
             connection.request(method, f"/v1/kv?prefix=a/&limit={limit}")
@@ -120,7 +119,7 @@ def test_reads_end_when_their_client_leaves(node):
     sort = {"request_range": {"key": b64(b"a/"), "range_end": b64(b"a0"), "limit": 1, "sort_order": "DESCEND",
                               "sort_target": "VALUE"}}
     body = json.dumps({"success": [sort] * 100})
-    connections = [socket.create_connection(("127.0.0.1", node.http_port)) for _ in range(24)]
+    connections = [node.open_socket(node.http_port) for _ in range(24)]
     for connection in connections:
         connection.sendall(
             f"POST /v3/kv/txn HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
@@ -165,7 +164,7 @@ def test_a_compaction_leaves_no_answer_that_looks_complete(node):
                 response.read()
             keys, error = cut.value.partial.splitlines()
             assert b"compacted" in error and not keys.endswith(b"]}")
-        with pytest.raises(ConnectionResetError):
+        with pytest.raises(BROKEN_OFF):
             old.read()
 
 

@@ -7,9 +7,9 @@ run against etcd, which is how they know what to expect.
 import threading
 import time
 
-import etcd3
 import grpc
 import pytest
+from harness import production
 from harness.client import RpcFailed, error_of, op_put
 from harness.cluster import STEADY, Cluster
 from harness.lease import Leases, Renewals
@@ -144,7 +144,7 @@ def test_time_to_live(cluster, prefix):
 
 
 def test_python_etcd3(node, prefix):
-    client = etcd3.client(port=node.client_port)
+    client = production.python_etcd3(node.client_port)
     lease = client.lease(5)
     client.put(prefix + b"k", "v", lease=lease)
     assert lease.keys == [prefix + b"k"]

@@ -7,8 +7,9 @@ import ssl
 import grpc
 import pytest
 from etcd3 import etcdrpc as rpc
+from harness import production
 from harness.certificates import Authority
-from harness.client import Client, attempt
+from harness.client import attempt
 from harness.lease import Leases
 from harness.raw_grpc import DATA, RESET, RawGrpc, begin, frame, prefix
 from harness.tiers import assert_memory_below, generous
@@ -94,7 +95,7 @@ def test_who_comes_too_late_is_refused_at_once(make_cluster, many_connections):
     assert not is_closed(held[0])
     for connection in held:
         connection.close()
-    with Client(node.address) as late:
+    with node.connect() as late:
         wait_until(lambda: puts(late), "a new client is served once the others have gone")
 
 
@@ -153,7 +154,8 @@ def test_compressed_requests_are_unpacked_up_to_the_limit(make_cluster, algorith
 def test_compressed_messages_to_the_peers_port(make_cluster):
     node = make_cluster(1).start().nodes[0]
     before = node.memory("VmHWM")
-    with grpc.insecure_channel(f"127.0.0.1:{node.peer_port}") as channel:
+    as_member = production.files().authority.credentials(production.files().member)
+    with grpc.secure_channel(f"127.0.0.1:{node.peer_port}", as_member) as channel:
         for name in ("Members", "HashKv"):
             method = channel.unary_unary(f"/raftkv.peer.v1.Peer/{name}")
             with pytest.raises(grpc.RpcError) as error:
@@ -199,11 +201,10 @@ def test_metadata_without_end(make_cluster, port):
     before = node.memory("VmHWM")
     settings, headers, continuation = 4, 1, 9
     literal_with_length = b"\x00\x01h\x7f\x81\xff\xff\x7f"
-    with socket.create_connection(("127.0.0.1", getattr(node, port))) as connection:
-        connection.settimeout(10)
+    with node.open_socket(getattr(node, port), http2=True) as connection:
         connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(settings, b"", 0) +
                            frame(headers, literal_with_length))
-        with pytest.raises(ConnectionError):
+        with pytest.raises(production.BROKEN_OFF):
             for _ in range(10_000):
                 connection.sendall(frame(continuation, bytes(16_000)))
     assert puts(node.client)
@@ -284,6 +285,7 @@ def test_watches_beyond_the_limit_are_refused(make_cluster):
 
 
 @pytest.mark.deadline(120)
+@pytest.mark.insecure("sets up TLS by itself")
 def test_a_flood_of_tls_handshakes_changes_no_leader(make_cluster, many_connections, tmp_path):
     ca = Authority(tmp_path)
     cluster = make_cluster(3, heartbeat_ms=100, election_ms=1000)

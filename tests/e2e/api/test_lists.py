@@ -3,7 +3,7 @@
 import pytest
 from harness import raw_grpc
 from harness.auth import DENIED, NOBODY, OK, PASSWORD, ROOT_PASSWORD, Auth, enable, log_in, outcome
-from harness.client import Client, RpcFailed, error_of, grpc
+from harness.client import RpcFailed, error_of, grpc
 from harness.lease import Leases
 from harness.messages import messages_of
 from harness.services import Service
@@ -58,7 +58,7 @@ def held(make_cluster):
     """A node with 40 MB of pods, and a client that takes only as much of a stream as it is asked for."""
     node = make_cluster(1, memory_limit_bytes="16GiB").start().nodes[0]  # whatever this machine has
     fill(node.client, 5000)
-    with Client(node.client.address, options={"grpc.http2.bdp_probe": 0}) as slow:
+    with node.connect(options={"grpc.http2.bdp_probe": 0}) as slow:
         yield node, slow
 
 
@@ -115,6 +115,7 @@ def test_a_compaction_ends_a_stream_with_an_error(held):
     assert error_of(pages_of, stream)[1] == "etcdserver: mvcc: required revision has been compacted"
 
 
+@pytest.mark.insecure("turns logins on by itself")
 def test_a_stream_needs_the_right_to_read_until_its_end(held):
     node, slow = held
     auth = Auth(node.client)

@@ -12,7 +12,8 @@ from harness.auth import PASSWORD, ROOT_PASSWORD, enable
 from harness.cluster import REPO
 from harness.tiers import unavailable
 
-pytestmark = [pytest.mark.ecosystem, pytest.mark.deadline(240)]  # the first test may have to download the client
+pytestmark = [pytest.mark.ecosystem, pytest.mark.deadline(240),  # the first test may have to download the client
+              pytest.mark.insecure("turns logins on by itself")]
 
 
 @pytest.fixture(scope="module")

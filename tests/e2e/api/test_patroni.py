@@ -17,7 +17,7 @@ if patroni.missing():
     unavailable(patroni.missing())
 import psycopg2  # noqa: E402 (comes with Patroni)
 
-pytestmark = pytest.mark.ecosystem
+pytestmark = [pytest.mark.ecosystem, pytest.mark.insecure("sets up TLS by itself")]
 
 # The leader's lease ends ttl seconds after its last renewal.
 TAKE_OVER_S = patroni.TIMES["ttl"] + 15

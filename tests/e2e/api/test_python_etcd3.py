@@ -14,7 +14,7 @@ import pytest
 from harness.cluster import REPO
 from harness.tiers import unavailable
 
-pytestmark = pytest.mark.ecosystem
+pytestmark = [pytest.mark.ecosystem, pytest.mark.insecure("the suite has no settings for TLS")]
 
 _E2E_DIR = pathlib.Path(__file__).resolve().parents[1]
 

@@ -79,7 +79,7 @@ def test_a_full_prefix_refuses_growth_and_nothing_else(cluster):
     assert 'the quota on prefix "/full/" is full: 3 of 3 keys' in warnings(leader)
     metrics = follower.http_get("/metrics")[1].decode()
     for name, value in {"used_keys": 3, "used_bytes": 47, "max_keys": 3, "full": 1, "refused_total": 2}.items():
-        assert re.search(rf'^raftkv_quota_{name}{{prefix="/full/",quota="\d+"}} {value}$', metrics, re.M), name
+        assert re.search(rf'^raftkv_quota_{name}{{quota="\d+"}} {value}$', metrics, re.M), name
     wait_for_event(leader, 'the quota on prefix "/full/" was set to 3 keys')
     wait_for_event(leader, 'the quota on prefix "/full/" is full')
 
@@ -295,6 +295,7 @@ def test_quotas_survive_a_crash_a_restore_and_salvage(make_cluster, tmp_path, fi
         refusal(new.client.put, b"/kept/b", b"")
 
 
+@pytest.mark.insecure("needs a client without a login")
 def test_only_root_sets_quotas_and_users_see_only_their_own(make_cluster, tmp_path):
     [node] = make_cluster(1, bcrypt_cost=4, audit_log=tmp_path / "audit", audit_level="write").start().nodes
     _, user = auth.enable(node.client)
@@ -313,6 +314,13 @@ def test_only_root_sets_quotas_and_users_see_only_their_own(make_cluster, tmp_pa
     run_raftkvctl([node], "doctor", "--bundle", tmp_path / "bundle", AS_ROOT)
     bundle = (tmp_path / "bundle").read_text()
     assert len(json.loads(bundle)["quotas"]) == 2 and "Secret9" not in bundle
+
+
+@pytest.mark.insecure("metrics name a prefix only while there are no users")
+def test_metrics_name_the_prefix(make_cluster):
+    [node] = make_cluster(1).start().nodes
+    set_quota(node, "/named/", "--keys=3")
+    wait_until(lambda: node.metric('raftkv_quota_max_keys{prefix="/named/",quota="1"}') == 3, "the quota is reported")
 
 
 def test_doctor_says_when_a_quota_will_be_full(cluster):

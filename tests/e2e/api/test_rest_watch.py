@@ -213,7 +213,9 @@ def test_bad_requests(node):
         assert curl(node, method, "/v1/watch").status == 405
 
 
-def test_other_sites_are_refused(node):
+@pytest.mark.insecure("host names are checked only without TLS")
+def test_other_sites_are_refused(make_cluster):
+    (node,) = make_cluster(1).start().nodes
     for headers, status in (({"Host": "evil.example"}, 421), ({"Origin": "null"}, 403),
                             ({"Sec-Fetch-Site": "cross-site"}, 403)):
         assert call(node, "GET", "/v1/watch?from=1", headers=headers).status == status

@@ -10,7 +10,7 @@ import time
 import grpc
 import pytest
 from harness.background import Background
-from harness.client import Client, RpcFailed, op_delete, op_put, prefix_end
+from harness.client import RpcFailed, op_delete, op_put, prefix_end
 from harness.cluster import Cluster
 from harness.sanitizers import SANITIZED
 from harness.watch import (NODELETE, NOPUT, PUT, WatchStream, end_of, shape)
@@ -385,7 +385,7 @@ def test_fragments_of_one_revision(stream, large):
 def test_a_history_in_responses_that_default_clients_take(node, large):
     prefix, puts, _ = large
     limit = ("grpc.max_receive_message_length", 4 * _MIB)
-    with Client(node.address, options=[limit]) as client, WatchStream(client) as stream:
+    with node.connect(options=[limit]) as client, WatchStream(client) as stream:
         with pytest.raises(RpcFailed, match="larger than max"):
             client.range(prefix, prefix_end(prefix), revision=puts[-1])
         stream.create(prefix, prefix_end(prefix), start_revision=puts[0], filters=[NODELETE])
@@ -490,7 +490,7 @@ def test_a_request_that_is_no_message_ends_the_stream(client):
 
 def test_a_client_that_leaves(node, prefix):
     """Its watches are gone with it, whatever it left unread."""
-    with Client(node.address) as client:
+    with node.connect() as client:
         for _ in range(50):
             stream = WatchStream(client)
             stream.create(prefix, start_revision=1)

@@ -7,7 +7,7 @@ import time
 import grpc
 import pytest
 from harness.background import Background
-from harness.client import Client, RpcFailed, prefix_end
+from harness.client import RpcFailed, prefix_end
 from harness.tiers import assert_below, assert_memory_below, generous
 from harness.tools import raftkvctl, restore
 from harness.wait import wait_until
@@ -23,7 +23,7 @@ class Writers(Background):
 
     def __init__(self, nodes, prefix, threads=3):
         super().__init__(*((self._run, i) for i in range(threads)))
-        self._clients = {node: Client(node.address, 1.5) for node in nodes}
+        self._clients = {node: node.connect(1.5) for node in nodes}
         self._prefix = prefix
         self.acked = set()
 
@@ -277,7 +277,7 @@ def test_clients_that_do_not_read(make_cluster):
     """They cost no memory, and get everything once they read; or hear that it was compacted."""
     cluster = make_cluster(1, memtable_bytes=4 << 20, block_cache_bytes=8 << 20).start()
     node = cluster.nodes[0]
-    writer = Client(node.address, timeout_s=generous(5))
+    writer = node.connect(timeout_s=generous(5))
     first = writer.put(b"k/0", b"").header.revision
     streams = [WatchStream(node.client) for _ in range(30)]
     try:

@@ -148,6 +148,7 @@ def test_a_new_key_never_makes_an_old_series_pass_for_the_newest(make_cluster, t
     assert not verified(place, node, "--key-file", new)[0]["faults"]
 
 
+@pytest.mark.insecure("turns logins on by itself")
 def test_verify_fails_unless_it_has_compared_with_the_cluster(make_cluster, tmp_path, place):
     def fault(where, asked):
         return verified(where, asked)[0]["faults"][0]

@@ -171,6 +171,7 @@ def test_a_damaged_member_heals_without_any_command(make_cluster) -> None:
     assert len(list(node.data_dir.glob("set-aside.*/db"))) == 1
 
 
+@pytest.mark.insecure("sets up TLS by itself")
 def test_members_with_tls_and_logins_heal(make_cluster, tmp_path):
     ca = Authority(tmp_path / "ca")
     certificate = ca.issue("member")
@@ -216,6 +217,7 @@ def test_members_with_tls_and_logins_heal(make_cluster, tmp_path):
     assert values(node) == state
 
 
+@pytest.mark.insecure("has the same settings as an etcd")
 def test_a_cluster_of_etcd_is_recovered_and_emptied_members_come_back(make_cluster):
     cluster = make_cluster(3, etcd=ETCD_PROGRAM, **STEADY).start()
     state, (survivor, second, third) = fill(cluster, 2), cluster.nodes

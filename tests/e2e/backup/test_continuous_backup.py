@@ -205,6 +205,7 @@ def value_at(node, when):
     return raftkvctl([node], "get", "k", "--print-value-only", "--at", when).strip()
 
 
+@pytest.mark.insecure("no certificate is valid by that clock")
 def test_a_leader_with_a_wrong_clock_gives_revisions_the_right_time(make_cluster, tmp_path):
     cluster = make_cluster(3, backup_to=tmp_path / "backup", **QUICK)
     wrong = cluster.nodes[0]

@@ -125,7 +125,7 @@ def test_a_slow_restore_shows_life_and_survives_kills(make, tmp_path):
         systemd.settimeout(30)
         n2.own_environment["NOTIFY_SOCKET"] = f"@raftkv-restore-{n2.peer_port}"
         n2.start(listen_http_urls="none", advertise_http_urls=None,
-                 listen_metrics_urls=f"http://127.0.0.1:{n2.http_port}")
+                 listen_metrics_urls=n2.http_url)
         waits(n1.start(), "has read .*, but n2 is still reading")
         wait_until(lambda: re.match(rb"EXTEND_TIMEOUT_USEC=\d+\nSTATUS=restoring", systemd.recv(4096)), "it tells")
     assert [n2.http_get(path)[0] for path in ("/livez", "/readyz", "/health")] == [200, 503, 503]
@@ -287,6 +287,7 @@ def test_a_member_that_was_removed_is_not_waited_for(make):
     check_serves(cluster.start(), b"v")
 
 
+@pytest.mark.insecure("needs a client without a login")
 def test_a_backup_without_a_history_id_comes_back_with_its_users(make, place):
     release = releases.DATA_DIR / "ffaae1e4e7ed"
     place.rmdir()

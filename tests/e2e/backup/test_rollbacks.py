@@ -80,7 +80,10 @@ def test_a_contradicted_member_serves_nothing_and_keeps_its_data(make_cluster, r
 def test_old_copies_leave_the_election_to_a_member_that_has_more(make_cluster):
     cluster = make_cluster(3)
     roll_back(cluster, cluster.nodes[:2])
-    wait_serves(cluster.start().nodes, b"new")
+    # The others can't wait for a member that they have not met.
+    newest = cluster.nodes[2].start()
+    wait_until(lambda: newest.http_get("/livez")[0] == 200, f"{newest} listens")
+    wait_serves([cluster.nodes[0].start(), cluster.nodes[1].start(), newest], b"new")
 
 
 def test_a_majority_that_is_behind_its_backup_waits_for_the_last_member(make):
@@ -111,6 +114,7 @@ def test_a_member_that_joined_after_the_snapshot_is_waited_for(make):
     assert not has_set_aside(n1)
 
 
+@pytest.mark.insecure("turns logins on by itself")
 def test_doctor_names_the_rollback_although_nobody_can_log_in(make):
     cluster = make(2, **PRODUCTION).start()
     node = cluster.nodes[0]

@@ -137,6 +137,7 @@ def test_other_wrong_usage():
     assert "'now'" in raftkvctl([], "compact", code=2)
 
 
+@pytest.mark.insecure("its stand-in for etcd has no TLS")
 def test_a_server_without_times_is_named():
     server = grpc.server(concurrent.futures.ThreadPoolExecutor(1))
     endpoint = types.SimpleNamespace(address=f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}")

@@ -10,7 +10,7 @@ import pytest
 from etcd3 import etcdrpc
 from harness import auth
 from harness.background import Background
-from harness.client import Client, attempt, op_put
+from harness.client import attempt, op_put
 from harness.cluster import STEADY
 from harness.lease import Leases
 from harness.slow_disk import SlowDisk
@@ -118,7 +118,7 @@ def test_a_burst_of_writes_disturbs_nobody(make_cluster, writes, limit):
     wait_until_settled(cluster, time.monotonic())
     request = etcdrpc.TxnRequest(success=[op_put(b"%d" % i, b"v") for i in range(100)])
     share_one_processor(cluster)
-    with Bystanders(cluster) as bystanders, Client(cluster.leader().address) as client:
+    with Bystanders(cluster) as bystanders, cluster.leader().connect() as client:
         txn = etcdrpc.KVStub(client.channel).Txn
         calls = [txn.future(request) for _ in range(writes)]
         assert grpc.StatusCode.OK in {call.code() for call in calls}

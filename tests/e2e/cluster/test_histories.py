@@ -113,6 +113,7 @@ def test_a_volume_that_comes_back_does_not_mix_with_the_cluster_founded_meanwhil
     assert set_aside(cluster) == (rest if keeps_old else [first])
 
 
+@pytest.mark.insecure("early releases lack TLS and logins")
 def test_a_volume_of_a_version_without_history_ids_does_not_mix_either(make_cluster):
     try:
         older = releases.build("6c7ff7cab396") / "raftkvd"
@@ -137,6 +138,7 @@ def test_a_damaged_volume_is_not_healed_from_another_history_unasked(make_cluste
 
 
 @pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.insecure("needs a client without a login")
 def test_auto_does_not_take_the_loss_of_all_volumes_for_a_first_start(make_cluster, tmp_path, size):
     cluster = make_cluster(size, initial_cluster_state="auto", heal="true", backup_to=tmp_path, **QUICK).start()
     auth.secure(cluster)

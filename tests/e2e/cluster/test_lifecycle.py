@@ -10,7 +10,7 @@ import threading
 import time
 
 import pytest
-from harness.client import Client, RpcFailed, op_put
+from harness.client import RpcFailed, op_put
 from harness.cluster import REPO, spawn
 from harness.disk import logged_bytes
 from harness.http import curl, key_path
@@ -119,8 +119,8 @@ def test_a_stop_finishes_what_is_under_way(three):
 @pytest.mark.perf
 def test_idle_connections_do_not_delay_a_stop(single):
     """A client that holds its connections open and says nothing."""
-    http = socket.create_connection(("127.0.0.1", single.http_port))
-    grpc_idle = socket.create_connection(("127.0.0.1", single.client_port))
+    http = single.open_socket(single.http_port)
+    grpc_idle = single.open_socket(single.client_port)
     try:
         code, seconds = single.stop()
         assert code == 0
@@ -132,7 +132,7 @@ def test_idle_connections_do_not_delay_a_stop(single):
 
 @pytest.mark.perf
 def test_a_client_that_takes_its_time_does_not_delay_a_stop(single):
-    with socket.create_connection(("127.0.0.1", single.http_port)) as slow:
+    with single.open_socket(single.http_port) as slow:
         slow.sendall(b"PUT /v1/kv/slow?upsert=true HTTP/1.1\r\nHost: localhost\r\n"
                      b"Content-Length: 100000\r\n\r\n")
         ended = threading.Event()
@@ -181,7 +181,7 @@ def test_one_node_keeps_everything_through_kill_9(make_cluster):
 
     def write(writer):
         n = 0
-        with Client(node.address, timeout_s=1.0) as client:
+        with node.connect(timeout_s=1.0) as client:
             while not stop.is_set():
                 n += 1
                 key = b"%d/%06d" % (writer, n)
@@ -301,6 +301,7 @@ def test_nodes_of_different_clusters_do_not_join(make_cluster):
     a.client.put(b"k", b"v2", timeout_s=10)
 
 
+@pytest.mark.insecure("leaves flags out")
 def test_bad_flags(single):
     single.stop()
     refuses(single, "--no-such-flag", no_such_flag="1")
@@ -348,6 +349,7 @@ def test_config_file(single):
 
 
 @pytest.mark.parametrize("name", sorted(p.name for p in (REPO / "config").glob("*.toml")))
+@pytest.mark.insecure("uses the settings that are shipped")
 def test_example_configs_are_accepted(make_cluster, name):
     """Their own words, with this test's ports and directory in place of theirs."""
     node = make_cluster(1).nodes[0]

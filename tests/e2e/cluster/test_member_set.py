@@ -72,6 +72,7 @@ def test_empty_nodes_form_no_second_cluster(make_cluster):
     assert value_at(first) == "1"
 
 
+@pytest.mark.insecure("turns logins on by itself")
 def test_lists_that_would_do_harm_are_refused(make_cluster):
     cluster = make_cluster(3)
     nodes = first, second, third = list(cluster.nodes)

@@ -16,7 +16,7 @@ from harness.ports import free_port
 from harness.tools import raftkvctl, run_raftkvctl
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("sets up TLS by itself")]
 
 CONFIG = REPO / "config/monitoring"
 

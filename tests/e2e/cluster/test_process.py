@@ -3,7 +3,6 @@ who reads its log can hold it up."""
 
 import contextlib
 import fcntl
-import http.client
 import os
 import pathlib
 import signal
@@ -13,7 +12,7 @@ import threading
 import time
 
 import pytest
-from harness.client import Client, RpcFailed
+from harness.client import RpcFailed
 from harness.cluster import BIN_DIR
 from harness.ports import free_port
 from harness.tiers import assert_below, generous
@@ -85,7 +84,7 @@ def test_a_log_is_whole_once_it_is_read(unread):
     stops_in_time(node)
     reader.join()
     lines = text[0].decode().splitlines()
-    lines = [line for line in lines if "ETCD_PROCESSORS" not in line]  # ctest sets it
+    lines = [line for line in lines if "ETCD_PROCESSORS" not in line and "the memory limit is" not in line]
     assert "starting raftkvd" in lines[1] and lines[-1].endswith("stopped"), lines
 
 
@@ -193,9 +192,9 @@ def test_a_stop_of_a_leader_whose_peers_do_not_answer(make_cluster):
     for node in others:
         node.pause()
     # Calls that wait for the quorum, and clients that keep their connections.
-    with Client(leader.address, timeout_s=10) as client, \
-            contextlib.closing(http.client.HTTPConnection("127.0.0.1", leader.http_port)) as idle, \
-            socket.create_connection(("127.0.0.1", leader.client_port)):
+    with leader.connect(timeout_s=10) as client, \
+            contextlib.closing(leader.open_http()) as idle, \
+            leader.open_socket(leader.client_port):
         idle.request("GET", "/healthz")
         idle.getresponse().read()
         failed = []

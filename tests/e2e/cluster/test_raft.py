@@ -5,7 +5,7 @@ import threading
 import time
 
 import pytest
-from harness.client import Client, RpcFailed, grpc
+from harness.client import RpcFailed, grpc
 from harness.cluster import BIN_DIR, STEADY
 from harness.http import call, key_path
 from harness.tiers import assert_below, generous
@@ -87,7 +87,7 @@ def test_log_agreement(three):
     """Puts through all nodes at once end up in one order everywhere."""
 
     def write(node):
-        with Client(node.address) as client:
+        with node.connect() as client:
             for i in range(100):
                 client.put(b"agree/%d" % (i % 10), b"%s-%d" % (node.name.encode(), i))
 
@@ -129,7 +129,7 @@ def test_a_paused_leader_is_replaced_and_serves_nothing_stale(three):
 
     def read():
         # Sent while it sleeps: it will find these first when it wakes.
-        with Client(old.address, timeout_s=8.0) as client:
+        with old.connect(timeout_s=8.0) as client:
             try:
                 answers.append(client.get(b"k"))
             except RpcFailed as error:
@@ -160,7 +160,7 @@ def test_a_leader_cut_off_acknowledges_and_serves_nothing(make_cluster, mode):
     acknowledged, stale, stop = [], [], threading.Event()
 
     def write():
-        with Client(old.address, timeout_s=1.0) as client:
+        with old.connect(timeout_s=1.0) as client:
             i = 0
             while not stop.is_set():
                 i += 1
@@ -171,7 +171,7 @@ def test_a_leader_cut_off_acknowledges_and_serves_nothing(make_cluster, mode):
                     assert error.code in _NO_QUORUM, error
 
     def read():
-        with Client(old.address, timeout_s=1.0) as client:
+        with old.connect(timeout_s=1.0) as client:
             while not stop.is_set():
                 try:
                     stale.append(client.get(b"k"))

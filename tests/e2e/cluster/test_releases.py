@@ -14,7 +14,7 @@ from harness.cluster import BIN_DIR
 from harness.dump import raftkv_dump
 from harness.tools import raftkvctl, restore
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("early releases lack TLS and logins")]
 
 _WITH_CONTINUOUS_BACKUP = releases.commits()[3:]  # The feature came with the fourth release.
 _WITH_HISTORY_IDS = releases.commits()[4:]

@@ -7,7 +7,7 @@ import time
 
 import grpc
 import pytest
-from harness.client import Client, attempt, error_of
+from harness.client import attempt, error_of
 from harness.cluster import STEADY
 from harness.lease import Leases, Renewals
 from harness.services import Service
@@ -102,7 +102,8 @@ def assert_recovers(node):
 
 @pytest.mark.perf
 @pytest.mark.best_of_five
-def test_a_leader_whose_reads_hang_hands_over(start):
+@pytest.mark.parametrize("has_logins", [True, pytest.param(False, marks=pytest.mark.insecure("renews without logins"))])
+def test_a_leader_whose_reads_hang_hands_over(start, has_logins):
     cluster = start()
     old = cluster.leader()
     old.client.put(b"large", os.urandom(100_000))
@@ -115,7 +116,10 @@ def test_a_leader_whose_reads_hang_hands_over(start):
         UNAVAILABLE, "etcdserver: request timed out")
     new = cluster.leader_other_than(old)
     for node in cluster.nodes:
-        assert Leases(node.client).keep_alive(lease) == 600
+        if has_logins and node is old:  # A user's rights to the lease's keys are checked on the disk.
+            assert "its disk does not finish reads" in error_of(Leases(node.client).keep_alive, lease)[1]
+        else:
+            assert Leases(node.client).keep_alive(lease) == 600
     assert_below(time.monotonic() - began, 3, "seconds until renewals work again", loose=BEFORE_TIMEOUT_S)
     assert new.client.get(b"large") is None
     assert_everybody_is_told(old, "stuck", "reads_hang", "its disk does not finish reads")
@@ -246,7 +250,7 @@ def test_a_lock_outlasts_a_pause_of_its_members_disk(start, pause_begins):
 def test_a_member_that_is_cut_off_sends_away_only_clients_that_keep_trying(start):
     cluster = start()
     node = cluster.follower()
-    with Client(node.address, options=[("grpc.primary_user_agent", "grpc-go/1.60.0")]) as go:
+    with node.connect(options=[("grpc.primary_user_agent", "grpc-go/1.60.0")]) as go:
         lease = Leases(go).grant(600).ID
         for other in cluster.others(node):
             other.kill()

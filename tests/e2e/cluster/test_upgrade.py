@@ -21,7 +21,8 @@ from harness.tools import raftkvctl, restore, run_raftkvctl
 from harness.wait import wait_until
 from harness.workload import Workload
 
-pytestmark = pytest.mark.skipif(bool(ETCD), reason="upgrades raftkv")
+pytestmark = [pytest.mark.skipif(bool(ETCD), reason="upgrades raftkv"),
+              pytest.mark.insecure("early releases lack TLS and logins")]
 
 
 RELEASES = releases.commits()

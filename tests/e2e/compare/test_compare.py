@@ -11,7 +11,7 @@ from compare.partial_calls import PARTIAL_CALLS
 from harness.cluster import REPO
 from harness.tiers import unavailable
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("has set-ups of its own")]
 
 SEEDS = range(6)  # Six in a row use each method, and each route to each set-up.
 

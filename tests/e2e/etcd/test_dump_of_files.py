@@ -10,7 +10,7 @@ from harness.dump import dumped, fingerprint, raftkv_dump, rows, run_dump
 from harness.etcd_files import SAMPLES, sample_rows, unpack_sample
 from harness.tools import raftkvctl, restore
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("has the same settings as an etcd")]
 
 SNAPSHOT = SAMPLES / "etcd-3.6.snapshot"
 

@@ -9,7 +9,6 @@ import subprocess
 import pytest
 from harness import releases
 from harness.auth import (BAD_TOKEN, DENIED, NOBODY, OK, ROOT_PASSWORD, Auth, enable, log_in, log_in_root, outcome)
-from harness.client import Client
 from harness.dump import run_dump
 from harness.etcd_files import (ETCD_PROGRAM, SAMPLES, History, answers, assert_answers, etcdctl, restore_with_etcdctl,
                                 rows_of, sample_rows, stop_etcd, use_raftkv)
@@ -17,7 +16,8 @@ from harness.lease import Leases
 from harness.messages import messages_of
 from harness.tools import raftkvctl, restore
 
-pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120),
+              pytest.mark.insecure("has the same settings as an etcd")]
 
 SAMPLE = SAMPLES / "etcd-3.6.snapshot"
 FIRST_SEED = int(os.environ.get("RAFTKV_SEED", "1"))
@@ -153,7 +153,7 @@ def test_raftkv_restores_its_own_export_like_any_backup(make_cluster, tmp_path):
 def stream_of(node, **options):
     path = "/etcdserverpb.Maintenance/Snapshot"
     request, response = messages_of(path)
-    with Client(node.address, options=tuple(options.items())) as client:
+    with node.connect(options=tuple(options.items())) as client:
         return list(client.channel.unary_stream(path, request.SerializeToString, response.FromString)(request()))
 
 

@@ -17,7 +17,8 @@ from harness.etcd_files import (ETCD_PROGRAM, History, answers, assert_answers, 
                                 sample_rows, stop_etcd, unpack_sample, use_raftkv)
 from harness.wait import wait_until
 
-pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120),
+              pytest.mark.insecure("has the same settings as an etcd")]
 
 RAFTKVD = BIN_DIR / "raftkvd"
 # etcd then has its last writes only in its log.

@@ -12,7 +12,7 @@ from harness.cluster import BIN_DIR
 from harness.tools import raftkvctl
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("has the same settings as an etcd")]
 
 
 def as_go_client(node, version):

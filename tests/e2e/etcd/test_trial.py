@@ -14,7 +14,8 @@ from harness.lease import Leases
 from harness.migration import FOLLOWING, OLD_ETCD, Migration, revision_of
 from harness.wait import wait_until
 
-pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120),
+              pytest.mark.insecure("has the same settings as an etcd")]
 
 
 @pytest.fixture

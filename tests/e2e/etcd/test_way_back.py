@@ -16,7 +16,8 @@ from harness.migration import FOLLOWING, OLD_ETCD, WAY_BACK, Migration, revision
 from harness.tools import raftkvctl
 from harness.wait import wait_until
 
-pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(180)]
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(180),
+              pytest.mark.insecure("has the same settings as an etcd")]
 
 
 @pytest.fixture

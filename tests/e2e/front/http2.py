@@ -1,17 +1,14 @@
 """A client of HTTP/2 that sends gRPC and other requests on one connection."""
 
-import socket
-
 import h2.config
 import h2.connection
 import h2.events
 from harness.http import Reply
-from harness.sanitizers import patient
 
 
 class Http2:
-    def __init__(self, port, context=None):
-        self.socket = socket.create_connection(("127.0.0.1", port), timeout=patient(10))
+    def __init__(self, node, context=None, port=None):
+        self.socket = node.open_socket(port or node.client_port, http2=True)
         if context:
             self.socket = context.wrap_socket(self.socket, server_hostname="127.0.0.1")
         self._http = h2.connection.H2Connection(h2.config.H2Configuration(

@@ -18,6 +18,8 @@ from harness.tiers import bounds_apply
 from harness.wait import wait_until
 from pki import ANY, CLIENT, SERVER, authority, key_usage
 
+pytestmark = pytest.mark.insecure("sets up TLS by itself")
+
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
 VERSION = b"GET /version HTTP/1.1\r\nHost: kv.service.example\r\n\r\n"
 

@@ -15,7 +15,8 @@ from harness.sanitizers import SANITIZED, patient
 from harness.tools import asked, raftkvctl, run_raftkvctl, wait_for_event
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only,
+              pytest.mark.insecure("tells clients apart by their addresses, with and without TLS")]
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, b"", 0)
 VERSION = b"GET /version HTTP/1.1\r\nHost: localhost\r\n\r\n"

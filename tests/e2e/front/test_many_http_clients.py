@@ -16,7 +16,7 @@ from harness.raw_http import RawConnection
 from harness.tiers import assert_memory_below
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("its counts of connections are those without TLS")]
 
 
 def post(path, body):

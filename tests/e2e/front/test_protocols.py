@@ -14,6 +14,7 @@ from harness.client import Client, rpc
 from harness.cluster import BIN_DIR
 from harness.gateway import b64
 from http2 import Http2
+from harness.production import BROKEN_OFF
 from harness.sanitizers import SANITIZED, patient
 from harness.wait import wait_until
 
@@ -45,11 +46,12 @@ def check_everything_on(connection, key):
 
 
 def test_grpc_and_json_share_a_connection(node, prefix):
-    with Http2(node.client_port) as connection:
+    with Http2(node) as connection:
         check_everything_on(connection, prefix)
 
 
 @pytest.mark.parametrize("offer", [("h2", "http/1.1"), ("http/1.1", "h2"), ("h2",), ()], ids=str)
+@pytest.mark.insecure("sets up TLS by itself")
 def test_with_tls_too_whatever_is_offered(make_cluster, ca, offer):
     (node,) = make_cluster(1).nodes
     node.serve_https(ca.issue("server"))
@@ -57,12 +59,12 @@ def test_with_tls_too_whatever_is_offered(make_cluster, ca, offer):
     context = ssl.create_default_context(cafile=ca.cert)
     if offer:
         context.set_alpn_protocols(offer)
-    with Http2(node.client_port, context) as connection:
+    with Http2(node, context) as connection:
         check_everything_on(connection, b"k")
 
 
 def test_large_requests_and_answers_over_http2(node, prefix):
-    with Http2(node.http_port) as connection:
+    with Http2(node, port=node.http_port) as connection:
         for number in range(8):
             path = f"/v1/kv/{prefix.decode()}{number}?upsert=true"
             assert connection.ask("PUT", path, b"v" * 1_000_000).status == 200
@@ -71,11 +73,12 @@ def test_large_requests_and_answers_over_http2(node, prefix):
         assert connection.ask("PUT", "/v1/kv/k", b"v" * 4_000_000).status == 413
 
 
+@pytest.mark.insecure("peeks at the socket")
 def test_an_answer_that_fails_is_broken_off(make_cluster):
     (node,) = make_cluster(1).start().nodes
     for number in range(8):
         node.client.put(b"k%d" % number, b"v" * 1_000_000)
-    with Http2(node.client_port) as connection:
+    with Http2(node) as connection:
         stream = connection.begin("GET", "/v1/kv?prefix=k")
         assert connection.socket.recv(1, socket.MSG_PEEK)
         wait_until(lambda: len(connection.socket.recv(1 << 16, socket.MSG_PEEK)) > 1000, "the answer has begun")
@@ -84,7 +87,7 @@ def test_an_answer_that_fails_is_broken_off(make_cluster):
 
 
 def test_http2_has_the_same_guards(node):
-    with Http2(node.client_port) as connection:
+    with Http2(node) as connection:
         assert connection.ask("GET", "/v1/kv", headers=[("origin", "http://evil.example")]).status == 403
         assert connection.ask("GET", "/version", headers=[("x-raftkv-client", "a\r\nb: c")]).status == 400
         assert connection.ask("GET", "/version x").status == 400
@@ -94,7 +97,7 @@ def test_http2_has_the_same_guards(node):
 
 def test_a_watch_ends_with_its_stream(make_cluster):
     (node,) = make_cluster(1, max_http_watches=1).start().nodes
-    with Http2(node.client_port) as connection:
+    with Http2(node) as connection:
         watch = connection.begin("GET", "/v1/watch")
         connection.line(watch)
         assert connection.ask("GET", "/v1/watch").status == 503
@@ -105,7 +108,7 @@ def test_a_watch_ends_with_its_stream(make_cluster):
 
 def test_a_stream_of_http_1_0_has_no_chunks(node, prefix):
     body = as_json(create_request={"key": b64(prefix)})
-    with socket.create_connection(("127.0.0.1", node.client_port), timeout=patient(10)) as connection:
+    with node.open_socket(node.client_port) as connection:
         connection.sendall(b"POST /v3/watch HTTP/1.0\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
         with connection.makefile("rb") as answer:
             assert b"chunked" not in b"".join(iter(answer.readline, b"\r\n"))
@@ -118,18 +121,18 @@ def test_a_backup_that_is_cut_off_does_not_end_like_a_whole_one(make_cluster):
     (node,) = make_cluster(1).start().nodes
     for number in range(20):
         node.client.put(b"k%d" % number, b"v" * 1_000_000)
-    with socket.create_connection(("127.0.0.1", node.client_port), timeout=patient(10)) as connection:
+    with node.open_socket(node.client_port) as connection:
         connection.sendall(b"POST /v3/maintenance/snapshot HTTP/1.0\r\n\r\n")
         assert connection.recv(12) == b"HTTP/1.1 200"
         node.kill()
-        with pytest.raises(ConnectionResetError):
+        with pytest.raises(BROKEN_OFF):
             while connection.recv(1 << 20):
                 pass
 
 
 def open_socket(node, path, **options):
     return contextlib.closing(websocket.create_connection(
-        f"ws://{node.address}/v3/{path}", timeout=patient(10), http_no_proxy=["127.0.0.1"], **options))
+        f"ws://{node.address}/v3/{path}", socket=node.open_socket(node.client_port), **options))
 
 
 def exchange(connection, **request):
@@ -157,7 +160,7 @@ def test_a_websocket_carries_watches_that_come_and_go(node, prefix):
 def test_a_websocket_message_that_never_ends_closes_it(node):
     with open_socket(node, "watch") as connection:
         connection.send_frame(websocket.ABNF.create_frame(" " * 100_000, websocket.ABNF.OPCODE_TEXT, fin=0))
-        with pytest.raises((websocket.WebSocketConnectionClosedException, ConnectionError)):
+        with pytest.raises((websocket.WebSocketConnectionClosedException, *BROKEN_OFF)):
             connection.recv()
 
 
@@ -171,6 +174,7 @@ def test_a_websocket_renews_leases(node):
                        ).status == 400
 
 
+@pytest.mark.insecure("needs a client without a login")
 def test_a_websocket_needs_a_login_and_the_right_site(make_cluster):
     (node,) = make_cluster(1, bcrypt_cost=4).start().nodes
     auth.enable(node.client)
@@ -184,6 +188,7 @@ def test_a_websocket_needs_a_login_and_the_right_site(make_cluster):
 
 
 @pytest.mark.parametrize("scheme", ["unix", "unixs"])
+@pytest.mark.insecure("sets up its own listeners")
 def test_a_cluster_on_unix_sockets(make_cluster, ca, scheme):
     cluster = make_cluster(3)
     certificate = ca.issue("member")

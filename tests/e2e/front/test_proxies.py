@@ -13,7 +13,7 @@ from harness.gateway import b64
 from harness.ports import free_port, is_free
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.ecosystem
+pytestmark = [pytest.mark.ecosystem, pytest.mark.insecure("sets up TLS by itself")]
 
 HAPROXY = """
 defaults

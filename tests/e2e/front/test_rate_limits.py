@@ -4,7 +4,6 @@ A busy machine makes everything slower, so these tests bound times only from bel
 """
 
 import contextlib
-import http.client
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -36,7 +35,7 @@ def limit(node, *flags):
 
 
 def rest(node, method, path, body=None, source="127.0.0.1"):
-    connection = http.client.HTTPConnection("127.0.0.1", node.client_port, patient(20), (source, 0))
+    connection = node.open_http(node.client_port, patient(20), source)
     with contextlib.closing(connection):
         connection.request(method, path, body)
         response = connection.getresponse()
@@ -155,6 +154,7 @@ def test_a_watch_that_begins_like_a_cancel_is_limited(single):
     assert time.monotonic() - start > 0.9  # the first 21 pass at once
 
 
+@pytest.mark.insecure("turns logins on by itself")
 def test_a_limit_on_a_misspelt_user_is_refused(single):
     auth.add_users(single.client)
     refused = run_raftkvctl([single], "limit", "set", "--user=uu", "--requests=5")
@@ -194,7 +194,7 @@ def test_waiting_calls_may_be_cancelled_and_go_on_when_the_limit_is_removed(sing
 
 
 def socket_of_waiting_request(node):
-    connection = http.client.HTTPConnection("127.0.0.1", node.client_port)
+    connection = node.open_http(node.client_port)
     connection.request("GET", "/v1/kv/large")
     return contextlib.closing(connection)
 

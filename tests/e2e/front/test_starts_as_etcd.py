@@ -13,7 +13,7 @@ from harness.ports import free_port
 from harness.tools import members, raftkvctl, restore
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("has the same settings as an etcd")]
 
 # Ignoring these would start a cluster of its own, or leave a port open that is believed to be closed.
 REFUSED_WHEN_ON = {"--client-cert-auth", "--peer-client-cert-auth"}

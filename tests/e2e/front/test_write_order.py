@@ -28,7 +28,7 @@ class Pipeline(Http2):
     """Sends writes of any protocol on one connection."""
 
     def __init__(self, node):
-        super().__init__(node.client_port)
+        super().__init__(node)
         self._streams = []
 
     def grpc(self, method, request, headers=()):
@@ -139,6 +139,7 @@ def test_writes_keep_their_order_under_a_full_quota(single):
         assert all(pipeline.outcomes())
 
 
+@pytest.mark.insecure("needs a client without a login")
 def test_writes_that_fail_early_or_only_read_hold_up_no_others(single):
     root, user = auth.enable(single.client)
     login = user.metadata

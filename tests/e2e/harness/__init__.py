@@ -1,7 +1,7 @@
 """What the end-to-end tests share: real processes, real clients, recorded histories.
 
-Begin with cluster.py, which runs nodes, and client.py, which calls them. The first line of each other
-module says what it is for. The fixtures are in ../conftest.py.
+Begin with cluster.py, which runs nodes, and client.py, which calls them. production.py has their default
+set-up. The first line of each other module says what it is for. The fixtures are in ../conftest.py.
 
 Environment:
   RAFTKV_BIN_DIR    where raftkvd, raftkvctl and raftkv-dump are (default: build/release/bin)

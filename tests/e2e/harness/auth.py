@@ -64,10 +64,15 @@ def log_in_root(client):
 
 
 def add_users(client):
-    """Makes root, and u with the role r: it reads and writes [a, b), reads [b, c), and writes w."""
+    """Makes root and u."""
     auth = Auth(client)
     auth.UserAdd(name="root", password=ROOT_PASSWORD)
     auth.UserGrantRole(user="root", role="root")
+    _add_u(auth)
+
+
+def _add_u(auth: Auth) -> None:
+    """Makes u with the role r: it reads and writes [a, b), reads [b, c), and writes w."""
     auth.RoleAdd(name="r")
     auth.grant("r", b"a", b"b")
     auth.grant("r", b"b", b"c", "READ")
@@ -78,8 +83,12 @@ def add_users(client):
 
 def enable(client):
     """Makes these users and turns authentication on. Returns the clients that root and u use."""
-    add_users(client)
-    Auth(client).AuthEnable()
+    auth = Auth(client)
+    if "root" in auth.UserList().users:  # The default set-up has done the rest.
+        _add_u(auth)
+    else:
+        add_users(client)
+        auth.AuthEnable()
     return log_in_root(client), log_in(client)
 
 
@@ -95,7 +104,10 @@ def secure(cluster):
     """Does the same for a running cluster, whose nodes' own clients are then logged in as root.
     Returns the metadata with the token of u."""
     root, u = enable(cluster.leader().client)
-    wait_until_all_know(cluster)
+    if cluster.is_secure:
+        cluster.wait_converged()
+    else:
+        wait_until_all_know(cluster)
     cluster.metadata = root.metadata
     return u.metadata
 

@@ -10,11 +10,13 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
 import time
 
+from harness import production
 from harness.client import Client, RpcFailed, prefix_end
 from harness.links import Network
 from harness.ports import free_port
@@ -85,9 +87,30 @@ class Node:
     def client(self):
         """A shared client; made anew after each start so that no backoff of the last life stays."""
         if self._client is None:
-            self._client = Client(self.address, credentials=self.cluster.credentials)
+            self._client = self.connect()
         self._client.metadata = self.cluster.metadata
         return self._client
+
+    def connect(self, *args, **kwargs) -> Client:
+        """Returns a client with a connection of its own. The arguments are those of Client, after the address."""
+        return Client(self.address, *args, credentials=self.cluster.credentials, **kwargs)
+
+    def open_http(self, port: int | None = None, timeout_s: float | None = patient(10.0),
+                  source: str = "") -> http.client.HTTPConnection:
+        """Returns a connection to the HTTP port, or to another port of this node."""
+        where = {"host": "127.0.0.1", "port": port or self.http_port, "timeout": timeout_s,
+                 "source_address": (source, 0)}
+        if self.cluster.is_secure:
+            return http.client.HTTPSConnection(context=production.files().http, **where)
+        return http.client.HTTPConnection(**where)
+
+    def open_socket(self, port: int, timeout_s: float | None = patient(10.0), http2: bool = False) -> socket.socket:
+        """Returns a connection on which a test writes HTTP by hand."""
+        connection = socket.create_connection(("127.0.0.1", port), timeout_s)
+        if not self.cluster.is_secure:
+            return connection
+        context = production.files().http2 if http2 else production.files().http
+        return context.wrap_socket(connection, server_hostname="127.0.0.1", suppress_ragged_eofs=False)
 
     def drop_client(self):
         if self._client is not None:
@@ -99,8 +122,16 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     @property
+    def client_url(self) -> str:
+        return self.cluster.url(self.client_port)
+
+    @property
+    def http_url(self) -> str:
+        return self.cluster.url(self.http_port)
+
+    @property
     def peer_url(self):
-        return f"http://127.0.0.1:{self.peer_port}"
+        return self.cluster.url(self.peer_port)
 
     @property
     def db_dir(self):
@@ -112,19 +143,20 @@ class Node:
         flags = {
             "name": self.name,
             "data-dir": self.data_dir,
-            "listen-client-urls": f"http://127.0.0.1:{self.client_port}",
-            "advertise-client-urls": f"http://127.0.0.1:{self.client_port}",
-            "listen-peer-urls": f"http://127.0.0.1:{self.peer_port}",
-            "initial-advertise-peer-urls": f"http://127.0.0.1:{self.peer_port}",
-            "listen-http-urls": f"http://127.0.0.1:{self.http_port}",
-            "advertise-http-urls": f"http://127.0.0.1:{self.http_port}",
-            "initial-cluster": ",".join(
-                f"{name}=http://127.0.0.1:{port}" for name, port in self.peer_view.items()),
+            "listen-client-urls": self.client_url,
+            "advertise-client-urls": self.client_url,
+            "listen-peer-urls": self.peer_url,
+            "initial-advertise-peer-urls": self.peer_url,
+            "listen-http-urls": self.http_url,
+            "advertise-http-urls": self.http_url,
+            "initial-cluster": ",".join(f"{name}={c.url(port)}" for name, port in self.peer_view.items()),
             "initial-cluster-token": "e2e",
             "initial-cluster-state": "new",
             "heartbeat-interval": c.heartbeat_ms,
             "election-timeout": c.election_ms,
         }
+        if c.is_secure:
+            flags.update(production.node_flags())
         flags.update(c.extra_flags)
         flags.update(self.own_flags)
         if c.etcd:
@@ -148,6 +180,7 @@ class Node:
 
     def serve_https(self, certificate, **flags):
         """Has clients use TLS from the next start on; the port in --listen-http-urls stays plain."""
+        assert not self.cluster.is_secure, "a test that sets up TLS by itself needs the marker insecure"
         url = f"https://127.0.0.1:{self.client_port}"
         self.own_flags.update({
             "listen-client-urls": url, "advertise-client-urls": url,
@@ -199,8 +232,8 @@ class Node:
         self.paused = False
 
     def http_get(self, path, timeout_s=patient(5.0)):
-        """(status, body) of a plain GET; (None, reason) when nobody answers."""
-        connection = http.client.HTTPConnection("127.0.0.1", self.http_port, timeout=timeout_s)
+        """(status, body) of a GET; (None, reason) when nobody answers."""
+        connection = self.open_http(timeout_s=timeout_s)
         try:
             connection.request("GET", path)
             response = connection.getresponse()
@@ -219,6 +252,9 @@ class Node:
     def wait_ready(self, timeout_s=20.0):
         wait_until(self.ready, lambda: f"{self.name} is ready; /readyz says "
                    f"{self.http_get('/readyz')}", timeout_s)
+        if self.cluster.needs_logins:
+            self.cluster.needs_logins = False
+            production.turn_on_logins(self.client)
         return self
 
     def status(self, timeout_s=patient(5.0)):
@@ -264,8 +300,10 @@ class Cluster:
         self.network = Network() if proxied else None
         self.leader_of_term = {}
         self.before_close = []  # functions that close() calls first
+        self.is_secure = production.is_default and not etcd
+        self.needs_logins = self.is_secure  # They are turned on when the first node is seen to be ready.
         # What the nodes' own clients need: to trust a certificate, and to be root (harness.auth).
-        self.credentials = None
+        self.credentials = production.files().grpc if self.is_secure else None
         self.metadata = ()
         for node in self.nodes:
             for peer in self.nodes:
@@ -284,6 +322,9 @@ class Cluster:
 
     def __getitem__(self, name):
         return next(node for node in self.nodes if node.name == name)
+
+    def url(self, port: int) -> str:
+        return f"{'https' if self.is_secure else 'http'}://127.0.0.1:{port}"
 
     def close(self, keep_data=False):
         """Ends every process and removes the data. Safe to call twice.

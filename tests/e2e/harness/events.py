@@ -27,8 +27,7 @@ class EventStream:
     """One connection. `last_id` is where the next one goes on."""
 
     def __init__(self, node, query="", last_id=None, token=None):
-        command = ["curl", "--silent", "--show-error", "--no-buffer", "--fail",
-                   f"http://127.0.0.1:{node.http_port}/v1/watch?{query}"]
+        command = ["curl", "--silent", "--show-error", "--no-buffer", "--fail", f"{node.http_url}/v1/watch?{query}"]
         if last_id is not None:
             command += ["--header", f"Last-Event-ID: {last_id}"]
         if token is not None:

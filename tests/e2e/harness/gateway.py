@@ -2,7 +2,6 @@
 
 import base64
 import contextlib
-import http.client
 import json
 
 from harness.http import reply_of
@@ -14,7 +13,7 @@ def b64(data):
 
 
 def _request(node, path, body, headers, method, timeout_s):
-    connection = http.client.HTTPConnection("127.0.0.1", node.client_port, timeout=timeout_s)
+    connection = node.open_http(node.client_port, timeout_s)
     if body is not None and not isinstance(body, (str, bytes)):
         body = json.dumps(body)
     connection.request(method, path, body, headers or {})

@@ -1,7 +1,6 @@
 """REST, through Python's http.client and through the curl program people have."""
 
 import dataclasses
-import http.client
 import json
 import subprocess
 import urllib.parse
@@ -35,7 +34,7 @@ def reply_of(response):
 
 
 def call(node, method, path, body=None, headers=None, timeout_s=10.0):
-    connection = http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=timeout_s)
+    connection = node.open_http(timeout_s=timeout_s)
     try:
         connection.request(method, path, body, headers or {})
         return reply_of(connection.getresponse())
@@ -52,7 +51,7 @@ def curl(node, method, path, body=None, headers=None, timeout_s=15):
         command += ["--header", f"{name}: {value}"]
     if body is not None:
         command += ["--header", "Content-Type: application/octet-stream", "--data-binary", "@-"]
-    command.append(f"http://127.0.0.1:{node.http_port}{path}")
+    command.append(node.http_url + path)
     done = subprocess.run(command, input=body, capture_output=True, timeout=timeout_s + 5,
                           check=False)
     assert done.returncode == 0, f"{command}: {done.stderr.decode()}"

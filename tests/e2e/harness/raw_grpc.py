@@ -1,10 +1,13 @@
 """Speaks gRPC frame by frame, to send what no well-behaved client would."""
 
 import contextlib
+import io
 import socket
 import threading
 
+from harness import production
 from harness.sanitizers import patient
+from harness.shared_tls import SharedTls
 
 DATA, HEADERS, RESET, SETTINGS, PING, WINDOW_UPDATE = 0, 1, 3, 4, 6, 8
 END_STREAM, END_HEADERS = 1, 4
@@ -47,7 +50,9 @@ class RawGrpc:
         self._pongs = threading.Semaphore(0)
         self._socket = socket.create_connection(("127.0.0.1", node.client_port))
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.send = self._socket.sendall
+        tls = SharedTls(self._socket, production.files().http2) if node.cluster.is_secure else None
+        self.send = (tls or self._socket).sendall
+        self._input = io.BufferedReader(tls) if tls else self._socket.makefile("rb")
         self._reader = threading.Thread(target=self._read, daemon=True)
 
     def __enter__(self):
@@ -71,7 +76,7 @@ class RawGrpc:
         assert self._pongs.acquire(timeout=patient(20)), "the node does not answer a ping"
 
     def _read(self):
-        with contextlib.suppress(OSError), self._socket.makefile("rb") as file:
+        with contextlib.suppress(OSError), self._input as file:
             while len(head := file.read(9)) == 9:
                 payload = file.read(int.from_bytes(head[:3], "big"))
                 if head[3] == HEADERS:

@@ -3,6 +3,7 @@
 import socket
 import struct
 
+from harness.production import BROKEN_OFF
 from harness.sanitizers import patient
 from harness.sockets import unread_bytes
 from harness.wait import wait_until
@@ -12,7 +13,7 @@ class RawConnection:
     """A connection to a node's HTTP port."""
 
     def __init__(self, node, timeout_s=patient(10.0)):
-        self.socket = socket.create_connection(("127.0.0.1", node.http_port), timeout=timeout_s)
+        self.socket = node.open_socket(node.http_port, timeout_s)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._ports = node.http_port, self.socket.getsockname()[1]
         self._input = b""
@@ -33,7 +34,7 @@ class RawConnection:
         try:
             self.socket.sendall(data)
             return True
-        except (BrokenPipeError, ConnectionResetError):
+        except BROKEN_OFF:
             return False
 
     def send_pieces(self, pieces):
@@ -49,7 +50,7 @@ class RawConnection:
     def _more(self):
         try:
             data = self.socket.recv(1 << 16)
-        except ConnectionResetError:
+        except BROKEN_OFF:
             data = b""
         self._input += data
         return bool(data)

@@ -14,7 +14,7 @@ import threading
 import time
 
 from harness import history
-from harness.client import Client, RpcFailed
+from harness.client import RpcFailed
 from harness.cluster import ETCD
 from harness.http import key_path, reply_of
 from harness.history import Op, Recorder
@@ -41,7 +41,7 @@ class Workload:
         self.last_errors = {}  # thread name -> text, to explain a stall
         self._threads = []
         # A client for each node, shared by all threads; they reconnect by themselves.
-        self._clients = {node: Client(node.address, timeout_s) for node in self.nodes}
+        self._clients = {node: node.connect(timeout_s) for node in self.nodes}
         kinds = [(self._write, writers), (self._read, readers), (self._record, 2)]
         if not ETCD:
             kinds += [(self._session, 2), (self._rest, 1)]
@@ -84,7 +84,7 @@ class Workload:
         """From now on these are the nodes to call: the cluster has others than before."""
         for node in nodes:
             if node not in self._clients:
-                self._clients[node] = Client(node.address, self.timeout_s)
+                self._clients[node] = node.connect(self.timeout_s)
         self.nodes = list(nodes)
 
     @property
@@ -149,8 +149,7 @@ class Workload:
             op = Op("put", rng.choice(self._registers), b"%s-%d" % (name.encode(), n),
                     time.monotonic(), client=name, node=node.name)
             if node not in connections:
-                connections[node] = http.client.HTTPConnection(
-                    "127.0.0.1", node.http_port, timeout=self.timeout_s)
+                connections[node] = node.open_http(timeout_s=self.timeout_s)
             try:
                 connections[node].request("PUT", key_path(op.key) + "?upsert=true", op.value)
                 reply = reply_of(connections[node].getresponse())

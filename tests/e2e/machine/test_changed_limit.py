@@ -2,11 +2,10 @@
 
 import contextlib
 import pathlib
-import socket
 import subprocess
 
 import pytest
-from harness.client import Client, attempt, op_put
+from harness.client import attempt, op_put
 from harness.cluster import STEADY
 from harness.raw_grpc import DATA, END_STREAM, SETTINGS, begin, frame, prefix
 from harness.tools import raftkvctl
@@ -28,7 +27,7 @@ def imitate_machine(node, folder, memory_bytes):
     if subprocess.run([*wrapper, "true"], capture_output=True).returncode != 0:
         pytest.skip("needs user namespaces")
     command = node.command
-    node.command = lambda **flags: wrapper + command(**flags)
+    node.command = lambda **flags: wrapper + command(**{"memory_limit_bytes": None, **flags})
 
 
 def put_some(node, count):
@@ -56,7 +55,7 @@ def test_six_lists_of_900_mb_that_nobody_reads_fit_a_machine_of_2_gib(make_clust
     request = field(1, b"0") + field(2, b":")
     with contextlib.ExitStack() as clients:
         for _ in range(6):
-            clients.enter_context(socket.create_connection(("127.0.0.1", node.client_port))).sendall(
+            clients.enter_context(node.open_socket(node.client_port, http2=True)).sendall(
                 b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, b"", 0) + begin(1, b"/etcdserverpb.KV/Range")
                 + frame(DATA, prefix(len(request)) + request, flags=END_STREAM))
         wait_until(lambda: node.metric("raftkv_scan_slices_total") >= 1800, "three of the lists are read", 120)
@@ -80,7 +79,7 @@ def test_full_caches_shrink_when_a_limit_is_set_and_grow_when_it_is_raised(make_
     get_all(node)
 
     def list_some(_):
-        with Client(node.address, 120) as client:
+        with node.connect(120) as client:
             return len(client.prefix(b"1", limit=30).kvs)
 
     assert at_once(6, list_some) == [30] * 6
@@ -117,7 +116,8 @@ def test_a_snapshot_and_two_backups_at_once(make_cluster, tmp_path):
 def test_a_long_log_with_a_cut_off_write_starts_under_a_small_limit(make_cluster, tmp_path, limit, writers):
     node = make_cluster(1, **STEADY).nodes[0]
     # With these flags nothing is flushed, as if applying had been slow.
-    node.start(replay_bytes_max=1 << 32, replay_ms_max=600_000, memtable_bytes=1 << 30).wait_ready()
+    node.start(replay_bytes_max=1 << 32, replay_ms_max=600_000, memtable_bytes=1 << 30,
+               memory_limit_bytes=None).wait_ready()
 
     def write(writer):
         for number in range(writer, 80, writers):

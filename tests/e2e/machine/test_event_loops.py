@@ -45,7 +45,7 @@ def stack():
 
 
 def two_on_each_loop(stack, node):
-    clients = [stack.enter_context(Client(node.address, generous(10))) for _ in range(8)]
+    clients = [stack.enter_context(node.connect(generous(10))) for _ in range(8)]
     for client in clients:
         client.status()
     return clients
@@ -129,6 +129,7 @@ def test_the_limit_of_requests_counts_all_loops(make_cluster, stack):
                "three reads are refused")
 
 
+@pytest.mark.insecure("sets up TLS by itself")
 def test_handshakes_side_by_side_with_clients_that_leave(make_cluster, tmp_path):
     authority = Authority(tmp_path)
     certificate = authority.issue("both")

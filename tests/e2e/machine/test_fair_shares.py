@@ -1,14 +1,12 @@
 """A careless client on many connections uses something up. Others go on, even from the same address."""
 
 import contextlib
-import socket
 import time
 
 import grpc
 import pytest
 from bulk import load_keys
 from harness import auth, raw_grpc
-from harness.client import Client
 from harness.lease import Leases
 from harness.tiers import assert_below, generous
 from harness.wait import wait_until
@@ -25,7 +23,7 @@ def stack():
 
 
 def connect(stack, node, count):
-    return [stack.enter_context(Client(node.address)) for _ in range(count)]
+    return [stack.enter_context(node.connect()) for _ in range(count)]
 
 
 def put_later(client, key, value=b"v", metadata=()):
@@ -96,7 +94,7 @@ def test_a_user_that_has_all_watches_gets_no_more_but_another_does(make_cluster,
 def ask_and_never_read(stack, node, keys):
     """Begins a Range of so many keys on a new connection, which takes only the first 64 KiB of the response."""
     request = field(1, b"k/") + field(2, b"k/%07d" % keys)
-    connection = stack.enter_context(socket.create_connection(("127.0.0.1", node.client_port)))
+    connection = stack.enter_context(node.open_socket(node.client_port, http2=True))
     connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + raw_grpc.frame(raw_grpc.SETTINGS, b"", 0)
                        + raw_grpc.begin(1, b"/etcdserverpb.KV/Range")
                        + raw_grpc.frame(raw_grpc.DATA, raw_grpc.prefix(len(request)) + request, 1, raw_grpc.END_STREAM))

@@ -2,7 +2,6 @@
 
 import base64
 import contextlib
-import http.client
 import json
 import random
 import time
@@ -11,7 +10,7 @@ import grpc
 import pytest
 import websocket
 from harness import auth, gateway
-from harness.client import Client, RpcFailed, error_of, op_put, op_range, op_txn
+from harness.client import RpcFailed, error_of, op_put, op_range, op_txn
 from harness.gateway import b64
 from harness.lease import Leases
 from harness.messages import message
@@ -63,7 +62,7 @@ def assert_within_limit(node):
 
 
 def stalled_watcher(stack, node, **fields):
-    client = stack.enter_context(Client(node.address, options={"grpc.http2.bdp_probe": 0}))
+    client = stack.enter_context(node.connect(options={"grpc.http2.bdp_probe": 0}))
     stream = stack.enter_context(WatchStream(client))
     stream.pause()
     stream.create(b"a/", b"a0", prev_kv=True, **fields)
@@ -138,11 +137,11 @@ def test_a_large_revision_is_one_message_over_http_and_wakes_the_waiter_of_a_loc
     for fragment in True, False:
         with gateway.Stream(node, "/v3/watch", {"create_request": {**create, "fragment": fragment}}) as stream:
             assert (check(stream.result) > 1) == fragment
-    with contextlib.closing(websocket.create_connection(f"ws://{node.address}/v3/watch", timeout=PATIENCE_S,
-                                                        http_no_proxy=["127.0.0.1"], skip_utf8_validation=True)) as ws:
+    with contextlib.closing(websocket.create_connection(f"ws://{node.address}/v3/watch", skip_utf8_validation=True,
+                                                        socket=node.open_socket(node.client_port, PATIENCE_S))) as ws:
         ws.send(json.dumps({"create_request": create}))
         assert check(lambda: json.loads(ws.recv())["result"]) == 1
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=PATIENCE_S)) as rest:
+    with contextlib.closing(node.open_http(timeout_s=PATIENCE_S)) as rest:
         rest.request("GET", f"/v1/watch?prefix=a/&from={revision}")
         with rest.getresponse() as lines:
             messages = (json.loads(line[6:]) for line in lines if line.startswith(b"data: "))

@@ -2,14 +2,13 @@
 
 import contextlib
 import itertools
-import socket
 
 import pytest
 from bulk import LEASE, load_keys
 from etcd3 import etcdrpc
 from harness import auth, gateway
 from harness.backups import QUICK, restored, wait_backed_up
-from harness.client import Client, attempt, op_delete, op_range
+from harness.client import attempt, op_delete, op_range
 from harness.dump import dumped, raftkv_dump, run_dump
 from harness.lease import Leases, Renewals
 from harness.raw_grpc import DATA, END_STREAM, SETTINGS, begin, frame, prefix
@@ -21,7 +20,7 @@ pytestmark = MARKS
 
 
 def load_lease(node, keys):
-    with Client(node.address, 200) as client:
+    with node.connect(200) as client:
         Leases(client).grant(3600, LEASE)
         load_keys(client, b"leased/", keys, leased=True, suffix=b"k" * 186)
         return client.put(b"other", b"stays").header.revision
@@ -42,7 +41,7 @@ def wait_for_revision(node, revision):
 @pytest.mark.quiet
 def test_a_large_lease_expires_on_all_members_in_one_revision(make_cluster):
     cluster = make_cluster(3, memory_limit_bytes=LIMIT, heartbeat_ms=100, election_ms=3000).start()
-    with Client(cluster.leader().address, 200) as client, Renewals(Leases(client)) as renewals:
+    with cluster.leader().connect(200) as client, Renewals(Leases(client)) as renewals:
         Leases(client).grant(15, LEASE)
         for part in range(50):
             load_keys(client, b"leased/%02d" % part, 5000, leased=True, suffix=b"k" * 184)
@@ -57,7 +56,7 @@ def test_a_large_lease_expires_on_all_members_in_one_revision(make_cluster):
 @pytest.mark.parametrize("ends_by", ["revocation", "expiry"])
 def test_a_lease_with_over_100_mb_of_keys_ends_in_one_revision(make_cluster, ends_by):
     cluster = make_cluster(2, heartbeat_ms=100, election_ms=3000).start()
-    with Client(cluster.follower().address, 200) as client:
+    with cluster.follower().connect(200) as client:
         leases = Leases(client)
         leases.grant(3600 if ends_by == "revocation" else 10, LEASE)
         for part in range(90):
@@ -118,6 +117,7 @@ def hang_in_revocation(make_cluster, metadata=()):
     return node, disk, kept
 
 
+@pytest.mark.insecure("with logins, renewals wait for the replay")
 def test_leases_are_renewed_while_a_start_replays_a_large_revocation(make_cluster):
     node, disk, kept = hang_in_revocation(make_cluster)
     node.kill()
@@ -135,7 +135,7 @@ def test_leases_are_renewed_while_a_start_replays_a_large_revocation(make_cluste
 def test_only_etcds_go_client_gets_renewals_ahead_of_one_that_waits(make_cluster):
     """A revocation with a session may turn out to be a repetition, so a renewal of that lease waits for it."""
     node, disk, kept = hang_in_revocation(make_cluster, (("raftkv-client", "c"), ("raftkv-sequence", "1")))
-    with (Client(node.address, options=[("grpc.primary_user_agent", "grpc-go/1.60.0")]) as go,
+    with (node.connect(options=[("grpc.primary_user_agent", "grpc-go/1.60.0")]) as go,
           Renewals(Leases(go)) as plain, Renewals(Leases(go), [("client-api-version", "3.5")]) as etcds):
         for stream in (plain, etcds):
             stream.send(LEASE)
@@ -174,7 +174,7 @@ def test_unread_responses_to_writes_stay_within_the_limit_on_a_full_disk(make_cl
         for number in range(5):
             operations = [op_delete(b"large/%07d" % number), op_range(b"large/", b"large0")]
             request = b"".join(field(2, operation.SerializeToString()) for operation in operations)
-            stalled = stack.enter_context(socket.create_connection(("127.0.0.1", node.client_port), 60))
+            stalled = stack.enter_context(node.open_socket(node.client_port, 60, http2=True))
             stalled.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, b"", 0)
                             + begin(1, b"/etcdserverpb.KV/Txn")
                             + frame(DATA, prefix(len(request)) + request, flags=END_STREAM))

@@ -9,7 +9,7 @@ import random
 import pytest
 from bulk import LEASE, REQUEST_BYTES_MAX, insist, load_keys, nested_txn, put_op, send_txn
 from harness.background import Background
-from harness.client import Client, RpcFailed, op_delete, op_put, op_range, op_txn, prefix_end
+from harness.client import RpcFailed, op_delete, op_put, op_range, op_txn, prefix_end
 from harness.lease import Leases, Renewals
 from harness.messages import message
 from harness.watch import WatchStream
@@ -25,8 +25,8 @@ WRITE_RESPONSE_BYTES_MAX = 64 << 20
 class Requests:
     """Each method prepares and sends one kind. `share` is the part of the limits on counts that is used."""
 
-    def __init__(self, client, dice, share):
-        self.client, self.dice, self.share = client, dice, share
+    def __init__(self, node, client, dice, share):
+        self.node, self.client, self.dice, self.share = node, client, dice, share
         self.bytes = dice.randbytes(LARGEST)
 
     def delete(self, prefix, **fields):
@@ -90,7 +90,7 @@ class Requests:
 
         def write_and_read(number):
             operations = [op_delete(b"nothing"), op_txn(success=[op_range(b"read/", b"read0")])]
-            with Client(self.client.address, 300) as client:
+            with self.node.connect(300) as client:
                 response = insist(client.txn, success=operations, session=(f"client-{number}", 1))
             return sum(kv.value == value for kv in response.responses[1].response_txn.responses[0].response_range.kvs)
 
@@ -133,8 +133,8 @@ def test_the_largest_requests_stay_within_the_limit(make_cluster, share):
     node.start().wait_ready()
     kinds = [Requests.most_deleted_keys, Requests.largest_lease, Requests.longest_keys, Requests.kept_values,
              Requests.most_operations, Requests.largest_responses_to_writes, Requests.largest_permission]
-    with Client(node.address, 300) as client, Neighbour(node.client) as neighbour, WatchStream(node.client) as watch:
-        requests = Requests(client, dice, share)
+    with node.connect(300) as client, Neighbour(node.client) as neighbour, WatchStream(node.client) as watch:
+        requests = Requests(node, client, dice, share)
         watch.create(b"neighbour")
         # Only a new cluster takes a copy, and a compaction is largest at the end.
         for kind in [Requests.copied_revision, *dice.sample(kinds, len(kinds)), Requests.compaction]:

@@ -1,7 +1,6 @@
 """What clients keep open or leave behind is refused before a node passes its memory limit. Probes still work."""
 
 import contextlib
-import http.client
 import resource
 import socket
 import ssl
@@ -50,6 +49,7 @@ LONG_HEAD = b"GET /version HTTP/1.1\r\n" + b"Cookie: %s\r\n" % (b"c" * 60) * 900
                          [(GET, 6500, False), pytest.param(GET, 1500, True, marks=pytest.mark.quiet),
                           (LONG_HEAD, 1500, False)],
                          ids=["grpc", "tls", "http"])
+@pytest.mark.insecure("sets up TLS by itself")
 def test_too_many_connections_leave_those_before_them_alone(make_cluster, tmp_path, first_bytes, count, uses_tls):
     allow_many_files()
     node = limited_node(make_cluster, limit=SMALL)
@@ -77,12 +77,13 @@ def test_too_many_connections_leave_those_before_them_alone(make_cluster, tmp_pa
     wait_until(lambda: lasting(node, "clients") < 1 << 20, "the connections' memory is free")
 
 
+@pytest.mark.insecure("its count of connections is that without TLS")
 def test_connections_borrow_memory_that_is_free(make_cluster):
     allow_many_files()
     node = limited_node(make_cluster).start().wait_ready()
     with contextlib.ExitStack() as stack:
         for _ in range(5000):
-            connection = stack.enter_context(socket.create_connection(("127.0.0.1", node.client_port), 60))
+            connection = stack.enter_context(node.open_socket(node.client_port, 60))
             connection.sendall(GET)
             assert connection.recv(1)
         node.client.put(b"k", b"v", timeout_s=60)
@@ -93,7 +94,7 @@ def test_connections_borrow_memory_that_is_free(make_cluster):
 
 def test_rest_reports_a_watch_beyond_a_limit_as_429(make_cluster):
     node = limited_node(make_cluster, max_watches=1).start().wait_ready()
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.http_port, timeout=60)) as rest:
+    with contextlib.closing(node.open_http(timeout_s=60)) as rest:
         rest.request("GET", "/v1/watch?key=" + "k" * 600)  # so long a key counts as two watches
         with rest.getresponse() as response:
             assert response.status == 429 and b"too many watches" in response.read()

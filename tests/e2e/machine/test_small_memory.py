@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import auth, gateway
-from harness.client import Client, RpcFailed, op_put
+from harness.client import RpcFailed, op_put
 from harness.cluster import BIN_DIR
 from harness.sanitizers import SANITIZED
 from harness.tools import raftkvctl
@@ -97,7 +97,7 @@ def run_mix(node, works):
     done = collections.Counter()
 
     def repeat(work):
-        with Client(node.address, 200) as client:
+        with node.connect(200) as client:
             while time.monotonic() < end or not done[work.__name__]:
                 try:
                     work(client, node)
@@ -117,7 +117,7 @@ def test_six_lists_wait_for_each_other(make_cluster):
     together = threading.Barrier(6)
 
     def list_with_the_others(_):
-        with Client(node.address, 200) as client:
+        with node.connect(200) as client:
             together.wait()
             list_all(client, node)
 
@@ -144,7 +144,7 @@ def test_lists_slow_watchers_large_puts_and_backups_at_once(make_cluster, tmp_pa
     load(node, b"pods/")
     with contextlib.ExitStack() as stack:
         for number in range(100):
-            client = stack.enter_context(Client(node.address, options={"grpc.http2.bdp_probe": 0}))
+            client = stack.enter_context(node.connect(options={"grpc.http2.bdp_probe": 0}))
             stream = stack.enter_context(WatchStream(client))
             stream.pause()
             stream.create(b"a", b"z", start_revision=number % 2 * number, prev_kv=True)
@@ -168,7 +168,7 @@ def test_watchers_that_stop_reading_do_not_hold_up_one_that_reads(make_cluster):
     node = make_cluster(1, memory_limit_bytes=LIMIT).start().nodes[0]
     with contextlib.ExitStack() as stack:
         for number in range(4):
-            client = stack.enter_context(Client(node.address, options={"grpc.http2.bdp_probe": 0}))
+            client = stack.enter_context(node.connect(options={"grpc.http2.bdp_probe": 0}))
             stream = stack.enter_context(WatchStream(client))
             stream.pause()
             stream.create(b"stalled/%d" % number, prev_kv=True)

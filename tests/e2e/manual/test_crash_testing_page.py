@@ -10,6 +10,8 @@ from console import fits, steps
 from harness.cluster import BIN_DIR, REPO
 from torture_verdicts import assert_passed
 
+pytestmark = pytest.mark.insecure("types the manual's commands")
+
 STEPS = list(steps((REPO / "docs/use/crash-testing.md").read_text()))
 
 

@@ -10,6 +10,8 @@ from harness.client import attempt
 from harness.cluster import REPO, STEADY, spawn
 from harness.wait import wait_until
 
+pytestmark = pytest.mark.insecure("the example has no settings for TLS")
+
 
 @pytest.fixture
 def start_worker(tmp_path):

@@ -15,7 +15,7 @@ from harness.cluster import BIN_DIR, REPO, STEADY
 from harness.tiers import unavailable
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.ecosystem
+pytestmark = [pytest.mark.ecosystem, pytest.mark.insecure("types the manual's commands")]
 
 PAGE = (REPO / "docs/operate/sites.md").read_text()
 QUESTION = "Go on? [y/N] "

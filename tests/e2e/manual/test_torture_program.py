@@ -11,7 +11,7 @@ from harness.cluster import BIN_DIR
 from harness.wait import wait_until
 from torture_verdicts import assert_passed, doubts
 
-pytestmark = pytest.mark.deadline(120)
+pytestmark = [pytest.mark.deadline(120), pytest.mark.insecure("types the manual's commands")]
 
 # Writes, renews a lease and watches on one gRPC connection, and prints what the faults do to it.
 _GRPC_CLIENT = """

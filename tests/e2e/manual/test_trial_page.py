@@ -9,6 +9,8 @@ from harness.cluster import BIN_DIR, REPO
 from harness.migration import OLD_ETCD
 from harness.wait import wait_until
 
+pytestmark = pytest.mark.insecure("types the manual's commands")
+
 PAGE = (REPO / "docs/operate/trial.md").read_text()
 
 

@@ -10,6 +10,8 @@ from console import CTRL_C, Terminal, fits, steps
 from harness import ports
 from harness.cluster import BIN_DIR, REPO
 
+pytestmark = pytest.mark.insecure("types the manual's commands")
+
 PAGE = (REPO / "docs/tutorial.md").read_text()
 PAGE_PORTS = range(12379, 12379 + 9)
 

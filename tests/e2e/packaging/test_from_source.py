@@ -8,6 +8,8 @@ import pytest
 from harness.cluster import REPO
 from installation import Installation, files_in, require_namespaces, run
 
+pytestmark = pytest.mark.insecure("uses the settings that are shipped")
+
 NOBODY = 65534
 SEEN_AS = pathlib.Path("/mnt")  # where the user sees the only folder that is writable
 

@@ -12,7 +12,8 @@ from harness.cluster import REPO
 from harness.wait import wait_until
 from installation import needs_build, require_namespaces
 
-pytestmark = [pytest.mark.ecosystem, needs_build, pytest.mark.deadline(120)]
+pytestmark = [pytest.mark.ecosystem, needs_build, pytest.mark.deadline(120),
+              pytest.mark.insecure("uses the settings that are shipped")]
 SERVICES = yaml.safe_load((REPO / "compose.yaml").read_text())["services"]
 
 

@@ -6,7 +6,7 @@ import pytest
 from harness.cluster import REPO
 from installation import ENVIRONMENT, PRESET, Installation, files_in, needs_build, require_namespaces, run
 
-pytestmark = needs_build
+pytestmark = [needs_build, pytest.mark.insecure("uses the settings that are shipped")]
 
 
 def make(*arguments, **kwargs):

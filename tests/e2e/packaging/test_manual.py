@@ -14,6 +14,8 @@ from harness.cluster import BIN_DIR, REPO, spawn
 from harness.wait import wait_until
 from installation import require_namespaces
 
+pytestmark = pytest.mark.insecure("uses the settings that are shipped")
+
 UNIT = dict(re.findall(r"(?m)^(\w+)=(.*)", (REPO / "packaging/server/raftkv.service").read_text()))
 ENVIRONMENT = {"PATH": "/opt/bin:/usr/sbin:/usr/bin"}
 # Hashing a password can take seconds while other tests keep the machine busy.

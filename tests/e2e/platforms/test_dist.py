@@ -23,7 +23,8 @@ DIST = REPO / "build/dist"
 SHELL = REPO / "build/conda-shell"
 PREFIX = pathlib.Path("/opt/my programs")
 
-pytestmark = [pytest.mark.deadline(200), pytest.mark.skipif(not SHELL.exists(), reason="make test-dist prepares it")]
+pytestmark = [pytest.mark.deadline(200), pytest.mark.skipif(not SHELL.exists(), reason="make test-dist prepares it"),
+              pytest.mark.insecure("uses the settings that are shipped")]
 
 
 @pytest.fixture(scope="module")

@@ -14,7 +14,7 @@ from harness.tools import raftkvctl
 from harness.wait import wait_until
 from harness.workload import Workload
 
-pytestmark = pytest.mark.deadline(300)
+pytestmark = [pytest.mark.deadline(300), pytest.mark.insecure("runs other builds, also under emulation")]
 
 SMALL = {"memtable_bytes": 65536, "heartbeat_ms": 200, "election_ms": 2000}
 

@@ -189,6 +189,7 @@ def test_holes_in_two_logs_fill_each_other(make_cluster):
     assert Outcome(truth, first.data_dir, "--fill-from", second.data_dir).code == 0
 
 
+@pytest.mark.insecure("needs a client without a login")
 def test_authentication_stays_on_whatever_is_lost(make_cluster, tmp_path):
     cluster = make_cluster(1, bcrypt_cost=4, **SHORT_LOG).start()
     auth.secure(cluster)

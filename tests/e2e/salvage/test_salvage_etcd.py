@@ -13,7 +13,8 @@ from harness.etcd_files import ETCD_PROGRAM, etcdctl, restore_with_etcdctl, samp
 from harness.tools import restore
 from wrecks import Outcome, Writer, key_of, overwrite, put_back, truth_of
 
-pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(180)]
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(180),
+              pytest.mark.insecure("has the same settings as an etcd")]
 
 KEYS = 2000
 PAGE = 4096

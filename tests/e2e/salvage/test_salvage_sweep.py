@@ -107,6 +107,7 @@ def test_a_backup_file(make_cluster, tmp_path):
     sweep(truth_of(node.client), snapshot, {"snapshot": [snapshot]}, rng, DAMAGES[:-1])
 
 
+@pytest.mark.insecure("has the same settings as an etcd")
 def test_etcd(make_cluster, tmp_path):
     """It is restored, so that its log does not have all keys."""
     rng = random.Random(SEED)

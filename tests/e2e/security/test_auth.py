@@ -19,6 +19,8 @@ from harness.services import Service
 from harness.wait import wait_until
 from harness.watch import WatchStream
 
+pytestmark = pytest.mark.insecure("sets up TLS and logins by itself")
+
 raftkv_only = pytest.mark.raftkv_only
 
 BAD_LOGIN = "3 authentication failed, invalid user ID or password"

@@ -12,6 +12,8 @@ from harness.auth import PASSWORD, enable
 from harness.certificates import Authority
 from harness.client import Client
 
+pytestmark = pytest.mark.insecure("sets up TLS and logins by itself")
+
 
 class Etcdctl:
     """Runs etcdctl as one user."""

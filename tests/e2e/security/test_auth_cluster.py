@@ -13,7 +13,7 @@ from harness.tools import restore
 from harness.wait import wait_until
 from harness.watch import WatchStream
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("sets up TLS and logins by itself")]
 
 # So that no election on a busy machine changes what a call answers.
 CALM = {"heartbeat_ms": 50, "election_ms": 500}

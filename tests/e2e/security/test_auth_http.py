@@ -21,8 +21,9 @@ from harness.gateway import Stream, ask, b64, get
 from harness.http import call
 from harness.ports import free_port
 
-raftkv_only = pytest.mark.raftkv_only
+pytestmark = pytest.mark.insecure("sets up TLS and logins by itself")
 
+raftkv_only = pytest.mark.raftkv_only
 
 
 @pytest.fixture(scope="module")

@@ -19,7 +19,7 @@ from harness.http import call as rest
 from harness.wait import wait_until
 from harness.watch import WatchStream
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("sets up TLS and logins by itself")]
 
 
 # --- Secrets --------------------------------------------------------------------------------------

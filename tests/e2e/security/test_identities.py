@@ -13,7 +13,7 @@ from harness.certificates import Authority
 from harness.client import Client
 from harness.cluster import Cluster
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("sets up TLS and logins by itself")]
 
 
 def openssl(*arguments, stdin=None):

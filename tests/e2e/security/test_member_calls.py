@@ -14,7 +14,8 @@ from harness.sites import PATIENT
 from harness.tools import id_text, member_id, raftkvctl, run_raftkvctl
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.skipif(bool(ETCD), reason="tests raftkv's own calls")
+pytestmark = [pytest.mark.skipif(bool(ETCD), reason="tests raftkv's own calls"),
+              pytest.mark.insecure("sets up TLS and logins by itself")]
 
 
 def protect(cluster, folder, set_up):

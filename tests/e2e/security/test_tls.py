@@ -14,6 +14,8 @@ from harness.certificates import Authority
 from harness.client import Client, RpcFailed
 from harness.wait import wait_until
 
+pytestmark = pytest.mark.insecure("sets up TLS and logins by itself")
+
 GRPC, HTTPS = "h2", "http/1.1"  # what a client offers to speak (ALPN)
 
 

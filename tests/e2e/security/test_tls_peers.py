@@ -14,7 +14,8 @@ from harness.tiers import assert_below
 from harness.wait import wait_until
 from harness.workload import Workload
 
-pytestmark = pytest.mark.skipif(bool(ETCD), reason="etcd refuses plain connections at once")
+pytestmark = [pytest.mark.skipif(bool(ETCD), reason="etcd refuses plain connections at once"),
+              pytest.mark.insecure("sets up TLS and logins by itself")]
 
 
 @pytest.fixture

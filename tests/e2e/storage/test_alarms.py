@@ -7,7 +7,7 @@ import threading
 
 import grpc
 import pytest
-from harness.client import Client, RpcFailed, attempt
+from harness.client import RpcFailed, attempt
 from harness.cluster import BIN_DIR
 from harness.tools import id_text, member_id, raftkvctl, replace_member, run_raftkvctl
 from harness.wait import wait_until
@@ -30,11 +30,11 @@ class Writer:
         self.refusal = None
         self.acked = 0
         self._stop = threading.Event()
-        self._thread = threading.Thread(target=self._run, args=(node.address,))
+        self._thread = threading.Thread(target=self._run, args=(node,))
         self._thread.start()
 
-    def _run(self, address):
-        with Client(address) as client:
+    def _run(self, node):
+        with node.connect() as client:
             while not self._stop.is_set():
                 try:
                     client.put(b"load/%d" % (self.acked % 1000), b"x" * 100)

@@ -10,7 +10,7 @@ import time
 import grpc
 import pytest
 from harness.breaking_proxy import BreakingProxy
-from harness.client import Client, RpcFailed, attempt
+from harness.client import RpcFailed, attempt
 from harness.cluster import BIN_DIR
 from harness.tiers import assert_below, bounds_apply
 from harness.tools import id_text, member_id, raftkvctl, restore
@@ -173,7 +173,7 @@ class SlowestPut(threading.Thread):
         self.stop = threading.Event()
 
     def run(self):
-        with Client(self.node.address) as client:
+        with self.node.connect() as client:
             while not self.stop.is_set():
                 begin = time.monotonic()
                 client.put(b"beside/%d" % (self.count % 100), b"x" * 100)
@@ -214,7 +214,7 @@ def test_defrag_gives_space_back_while_writes_go_on(make_cluster):
     finally:
         writer.stop.set()
         writer.join()
-    assert output == f"Finished defragmenting member[{leader.address}]\n"
+    assert output == f"Finished defragmenting member[{leader.client_url}]\n"
     # It is finished when it says so: what it logs at its end is there.
     leader.wait_for_log("defragmented pieces=")
     after = kv_bytes(leader)

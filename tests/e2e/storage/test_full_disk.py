@@ -7,7 +7,7 @@ import subprocess
 import threading
 
 import pytest
-from harness.client import Client, RpcFailed, attempt
+from harness.client import RpcFailed, attempt
 from harness.disk import free_bytes, small_file_system
 from harness.tiers import unavailable
 from harness.tools import raftkvctl
@@ -65,7 +65,7 @@ def test_a_disk_that_is_full_ends_the_node_and_loses_nothing(make_cluster):
         full = threading.Event()
 
         def write(number):
-            with Client(node.address) as client:
+            with node.connect() as client:
                 while not full.is_set():
                     key = b"%d/%d" % (number, len(acknowledged))
                     try:

@@ -58,6 +58,7 @@ def test_alarms_take_effect(hung):
         hung.client.put(b"k", b"v")
 
 
+@pytest.mark.insecure("turns logins on by itself")
 def test_core_files_are_forbidden_once_authentication_is_on(hung):
     pid = hung.process.pid
     if resource.prlimit(pid, resource.RLIMIT_CORE)[1] == 0:

@@ -59,6 +59,7 @@ def test_a_number_of_revisions_is_kept_from_the_start_on(make_cluster):
 
 
 @pytest.mark.skipif(not SHIM.exists(), reason="built with sanitizers, so without the shim")
+@pytest.mark.insecure("no certificate is valid by that clock")
 def test_a_clock_that_is_a_year_ahead_after_a_restart_costs_no_history(make_cluster):
     node = single_node(make_cluster, auto_compaction_retention="1h")
     first = node.client.put(b"k", b"old").header.revision

@@ -8,7 +8,7 @@ import time
 
 import pytest
 from harness import auth, gateway
-from harness.client import Client, error_of, op_put, op_range, rpc
+from harness.client import error_of, op_put, op_range, rpc
 from harness.dump import dumped, run_dump
 from harness.lease import Leases, claim
 from harness.slow_disk import SlowDisk
@@ -41,7 +41,7 @@ def traffic_of(node, *arguments):
 @pytest.mark.journey
 def test_any_member_tells_who_loads_the_cluster(make_cluster):
     first, second, third = make_cluster(3, **CALM).start().nodes
-    with Client(second.address, 30, {"grpc.primary_user_agent": "billing"}) as client, WatchStream(client) as watch:
+    with second.connect(30, {"grpc.primary_user_agent": "billing"}) as client, WatchStream(client) as watch:
         watch.create(b"/app/")
         watch.create(b"/app/bills/", b"/app/bills0")
         for number in range(20):
@@ -76,7 +76,8 @@ def test_a_slow_put_names_its_sender_and_the_disk(make_cluster):
     disk.heal()
     node.wait_for_log(", but the client had stopped waiting")
     node.wait_for_log("slow request method=Put")
-    assert re.search(r'method=Put took_ms=\d{4,} user="u" address="127.0.0.1:\d+" key="a/\\x1b\[2J\\n" '
+    assert re.search(r'method=Put took_ms=\d{4,} user="u" certificate="root" address="127.0.0.1:\d+" '
+                     r'key="a/\\x1b\[2J\\n" '
                      r'request_bytes=50\d\d answer_bytes=\d+ result="ok" time=".*commit.*disk synced', node.log_text())
     [slow] = (each for each in asked(node, "slow", AS_ROOT)["slow"] if each["method"] == "Put")
     assert slow["phases_ms"]["commit"] >= 1500 and slow["log_sync_ms"] >= 1400
@@ -127,7 +128,7 @@ def test_locks_show_the_holder_since_its_turn_and_those_who_wait(single):
     assert 0 < holder["seconds_left"] <= holder["lease_seconds"] == 600
     client.compact(client.put(b"later", b"").header.revision)
     text = raftkvctl([single], "locks", "jobs/nightly")
-    assert re.search(r"holds +host1 at 127.0.0.1:\d+ +since before ", text) and "3 more wait" in text
+    assert re.search(r"holds +host1 at root@127.0.0.1:\d+ +since before ", text) and "3 more wait" in text
     assert "only a part" in raftkvctl([single], "locks", f"jobs/nightly/{leases[5]:x}", code=1)
     client.txn(success=[op_put(b"many/%d" % n, b"", lease=leases[1]) for n in range(101)])
     assert "give a longer prefix" in raftkvctl([single], "locks", code=1)
@@ -194,6 +195,7 @@ def test_a_member_tells_its_events_while_its_disk_hangs(make_cluster):
     wait_until(lambda: b"cause=log_hangs" in (sick.data_dir / "raftkv.events").read_bytes(), "it is saved")
 
 
+@pytest.mark.insecure("needs a client without a login")
 def test_users_see_only_their_own_calls_and_keys(make_cluster):
     cluster = make_cluster(2, bcrypt_cost=4, warning_unary_request_duration="1ns", **CALM).start()
     token = auth.secure(cluster)

@@ -14,6 +14,7 @@ import threading
 import time
 
 import pytest
+from harness import production
 from harness.certificates import Authority
 from harness.client import prefix_end
 from harness.cluster import BIN_DIR, REPO, Cluster, spawn
@@ -36,7 +37,7 @@ def run(address, operation, *flags, code=0):
     """raftkv-bench's output, which must end with `code`."""
     done = subprocess.run(
         [BIN_DIR / "raftkv-bench", operation, f"--endpoints={address}", f"--keys={KEYS}",
-         "--warmup=0", *flags], capture_output=True, text=True, timeout=50, check=False)
+         "--warmup=0", *production.client_flags(), *flags], capture_output=True, text=True, timeout=50, check=False)
     assert done.returncode == code, done.stdout + done.stderr
     return done
 
@@ -104,6 +105,7 @@ def test_mixed_takes_a_percentage(node):
     assert revision(node) == before + 50
 
 
+@pytest.mark.insecure("sets up TLS by itself")
 def test_load_over_tls(make_cluster, tmp_path):
     ca, stranger = Authority(tmp_path / "ca"), Authority(tmp_path / "stranger")
     node = make_cluster(1).nodes[0]
@@ -178,7 +180,7 @@ def test_a_stall_shows_in_an_open_loop(node):
 def test_a_generator_that_stood_still_counts_from_when_requests_were_due(node):
     before = revision(node)
     process = subprocess.Popen(
-        [BIN_DIR / "raftkv-bench", "put", f"--endpoints={node.address}", "--rate=200",
+        [BIN_DIR / "raftkv-bench", "put", f"--endpoints={node.address}", "--rate=200", *production.client_flags(),
          "--seconds=2", "--warmup=0", "--format=json"], stdout=subprocess.PIPE, text=True)
     wait_for_load(node, before)
     process.send_signal(signal.SIGSTOP)
@@ -207,6 +209,7 @@ def test_failures_are_counted_by_code():
     run(address, "put", "--operations=3", "--failures-ok")
 
 
+@pytest.mark.insecure("starts its own servers")
 def test_ceiling_answers_what_is_in_its_file(tmp_path):
     port = free_port()
     process = spawn([BIN_DIR / "ceiling", f"--listen=127.0.0.1:{port}",
@@ -240,6 +243,7 @@ def compare(*arguments, timeout_s=100):
 
 @pytest.mark.deadline(150)
 @pytest.mark.usefixtures("etcd_installed")
+@pytest.mark.insecure("starts its own servers")
 def test_compare_measures_and_reports(tmp_path):
     raw, dir_ = tmp_path / "raw.json", tmp_path / "docs"
     dir_.mkdir()
@@ -266,6 +270,7 @@ def test_compare_measures_and_reports(tmp_path):
 
 
 @pytest.mark.deadline(150)
+@pytest.mark.insecure("starts its own servers")
 def test_compare_measures_the_gateway(tmp_path):
     raw = tmp_path / "raw.json"
     out = compare("--quick", "--rounds=1", "--seconds=1", "--keys=1000", "--only", "gateway-put-64",
@@ -278,6 +283,7 @@ def test_compare_measures_the_gateway(tmp_path):
 
 @pytest.mark.usefixtures("etcd_installed")
 @pytest.mark.deadline(150)
+@pytest.mark.insecure("starts its own servers")
 def test_growth_measures_and_reports(tmp_path):
     raw = tmp_path / "raw.json"
     script("growth", "--keys", 1000, "--etcd-keys", 1000, "--seconds=1", "--tries=1",
@@ -293,6 +299,7 @@ def test_growth_measures_and_reports(tmp_path):
 
 
 @pytest.mark.deadline(200)
+@pytest.mark.insecure("starts its own servers")
 def test_shapes_measures_every_row_in_every_state(tmp_path):
     out = script("shapes", "--age=0.01", "--rounds=1", "--without-etcd", "--dir", tmp_path, timeout_s=190)
     rows = {cells[0]: cells[1:] for cells in (line[2:-2].split(" | ") for line in out.splitlines()[2:])}
@@ -302,6 +309,7 @@ def test_shapes_measures_every_row_in_every_state(tmp_path):
 
 
 @pytest.mark.deadline(200)
+@pytest.mark.insecure("starts its own servers")
 def test_overload_measures_every_row_and_removes_its_data(tmp_path):
     out = script("overload", "--scale=0.001", "--systems=raftkv", "--dir", tmp_path, timeout_s=190)
     rows = {title: float(figure.replace(",", ""))
@@ -318,6 +326,7 @@ def test_overload_measures_every_row_and_removes_its_data(tmp_path):
     assert rows["leaked-connections: careless connections held at the end"] < 3 * 1024, out
 
 
+@pytest.mark.insecure("starts its own servers")
 def test_cores_measures_threads_and_locks():
     out = subprocess.run([sys.executable, REPO / "bench/cores", "--only=get", "--rounds=1", "--seconds=0.3",
                           "--keys=100"], capture_output=True, text=True, timeout=generous(60), check=True).stdout
@@ -327,6 +336,7 @@ def test_cores_measures_threads_and_locks():
 
 
 @pytest.mark.usefixtures("etcd_installed")
+@pytest.mark.insecure("starts its own servers")
 def test_kubernetes_measures_every_row_and_removes_its_data(tmp_path):
     out = script("kubernetes", "--scale=0.001", "--dir", tmp_path)
     assert "150 pods, 1,000 events and 5 node keys" in out
@@ -342,6 +352,7 @@ def test_kubernetes_measures_every_row_and_removes_its_data(tmp_path):
 
 
 @pytest.mark.deadline(150)
+@pytest.mark.insecure("starts its own servers")
 def test_day_goes_through_every_phase_and_removes_its_data(tmp_path):
     out = script("day", "--scale=0.002", "--alone", "--only=day", "--seconds=3", "--dir", tmp_path,
                  "--out", tmp_path / "out")
@@ -353,6 +364,7 @@ def test_day_goes_through_every_phase_and_removes_its_data(tmp_path):
     assert os.listdir(tmp_path) == ["out"]
 
 
+@pytest.mark.insecure("starts its own servers")
 def test_large_measures_every_part_and_removes_its_data(tmp_path):
     out = script("large", "--keys=1000", "--only", "transfers", "writes", "restart", "--dir", tmp_path)
     figures = dict(line[2:-2].split(" | ") for line in out.splitlines() if line[:2] == "| " and line != "| | |")

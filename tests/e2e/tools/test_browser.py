@@ -17,7 +17,7 @@ from harness.client import op_put
 from harness.raw_http import RawConnection
 from harness.wait import wait_until
 
-pytestmark = [pytest.mark.ecosystem, pytest.mark.raftkv_only]
+pytestmark = [pytest.mark.ecosystem, pytest.mark.raftkv_only, pytest.mark.insecure("the browser has no certificate")]
 
 # Tries all that a page can do without asking, and reports what it could read.
 PAGE = """<!doctype html><body><script>
@@ -104,7 +104,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             self._pass_on(body)
 
     def _pass_on(self, body):
-        connection = http.client.HTTPConnection("127.0.0.1", self.server.node.http_port, timeout=10)
+        connection = self.server.node.open_http(timeout_s=10)
         connection.putrequest(self.command, self.path, skip_host=True, skip_accept_encoding=True)
         for name, value in self.headers.items():
             connection.putheader(name, value)

@@ -141,6 +141,7 @@ def test_members_go_by_name_or_by_either_form_of_their_id(three):
     assert "write 694d81417acd4b07" in raftkvctl([first], "lease", "revoke", 0x694d81417acd4b07, code=2)
 
 
+@pytest.mark.insecure("needs a client without a login")
 def test_without_a_login_members_are_started_and_their_names_are_said_to_be_hidden(make_cluster):
     node = make_cluster(1, bcrypt_cost=4).start().nodes[0]
     auth.enable(node.client)
@@ -209,7 +210,7 @@ def test_progress_shows_on_a_terminal_and_is_gone_at_the_end(filled, tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         address = f"127.0.0.1:{silent.getsockname()[1]}"
         with Terminal(ctl(address, "defrag", "--dial-timeout=30s")) as terminal:
-            assert f"{CLEAR_LINE}defragmenting {address}, " in terminal.read(until=r"defragmenting .*, \d+ s")
+            assert f"{CLEAR_LINE}defragmenting https://{address}, " in terminal.read(until=r"defragmenting .*, \d+ s")
         # raftkv-dump works in a child process.
         with Terminal([BIN_DIR / "raftkv-dump", "import", tmp_path / "export", "--endpoints", address]) as terminal:
             assert f" of {KEYS} keys (" in terminal.read(until=r"importing: .*, \d+ s")

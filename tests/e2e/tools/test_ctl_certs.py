@@ -8,7 +8,7 @@ import pytest
 from harness.cluster import BIN_DIR
 from harness.wait import wait_until
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("sets up TLS by itself")]
 
 
 def raftkvctl(*words):

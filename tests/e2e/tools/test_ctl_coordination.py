@@ -90,7 +90,7 @@ def test_watch_survives_its_node(make_cluster):
         watch.prints("PUT", "k", "0")
         first.kill()
         leader.client.put(b"k", b"1")
-        watch.says(f"goes on at {second.address} from revision {start + 1}")
+        watch.says(f"goes on at {second.client_url} from revision {start + 1}")
         leader.client.put(b"k", b"2")
         watch.prints("PUT", "k", "0", "PUT", "k", "1", "PUT", "k", "2")
 

@@ -137,6 +137,7 @@ def test_a_descriptor_set_names_fields(node, tmp_path):
         assert advice in raftkvctl([node], "get", "k", "--decode", "--descriptor-set", tmp_path / file, code=2)
 
 
+@pytest.mark.insecure("needs a client without a login")
 def test_the_server_decodes_only_what_the_caller_may_read(make_cluster):
     node = make_cluster(1).start().nodes[0]
     root, _ = auth.enable(node.client)

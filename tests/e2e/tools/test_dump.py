@@ -293,6 +293,7 @@ def test_after_a_forced_new_cluster_and_a_heal(make_cluster, tmp_path):
     read_with_every_command(survivor.data_dir, tmp_path / "fenced")
 
 
+@pytest.mark.insecure("has the same settings as an etcd")
 def test_times_last_in_etcds_format_until_etcd_has_had_it(make_cluster, tmp_path):
     (node,) = make_cluster(1).start().nodes
     node.client.put(b"k", b"v")

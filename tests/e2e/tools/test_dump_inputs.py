@@ -28,6 +28,7 @@ def changes(*args, code=0):
             for each in run_dump("changes", *args, codes=[code])[1] if each["type"] == "change"]
 
 
+@pytest.mark.insecure("turns logins on by itself")
 def test_a_crashed_node_shows_what_a_restart_serves(make_cluster):
     node = make_cluster(1).start().nodes[0]
     node.client.put(b"flushed", b"v")

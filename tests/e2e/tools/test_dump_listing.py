@@ -108,6 +108,7 @@ def dumped_version(record):
             base64.b64decode(record["value"]))
 
 
+@pytest.mark.insecure("the dump withholds the bytes of an entry with a password")
 def test_ldb_finds_the_same(make_cluster, tmp_path):
     """Debian's ldb on a copy of each killed node's database: the same log entries, byte by byte,
     and the same versions of keys, sessions and records of raft_meta."""

@@ -249,6 +249,7 @@ def test_a_damaged_sole_member_is_told_to_keep_its_files(single, lost):
         assert not re.search(r"remove|\.ldb|raftkvctl recover", said), said
 
 
+@pytest.mark.insecure("TLS would refuse a client at that port earlier")
 def test_a_client_at_the_peer_port_is_told_so(single):
     for command in ("raftkvctl get k", "raftkvctl put k v --user=u:p", "raftkvctl doctor", "raftkvctl watch k",
                     "raftkvctl status", "raftkvctl locks", "raftkv-bench get --operations=1 --warmup=0"):

@@ -23,7 +23,8 @@ from harness.tools import asked, raftkvctl
 from harness.wait import wait_until
 
 pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(240),
-              pytest.mark.skipif(not SHIM.exists(), reason="built with sanitizers, so without the shim")]
+              pytest.mark.skipif(not SHIM.exists(), reason="built with sanitizers, so without the shim"),
+              pytest.mark.insecure("no certificate is valid by its nodes' clocks")]
 
 HOUR_S = 3600
 SLACK_MS = 30_000  # for a busy machine, and far less than the down time

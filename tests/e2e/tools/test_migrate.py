@@ -18,7 +18,8 @@ from harness.tools import raftkvctl
 from harness.wait import wait_until
 from harness.watch import WatchStream
 
-pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120),
+              pytest.mark.insecure("has the same settings as an etcd")]
 
 
 @pytest.fixture(params=["from etcd", "to etcd"])

@@ -14,6 +14,8 @@ from harness.cluster import BIN_DIR
 from harness.tiers import bounds_apply, generous, unavailable
 from harness.wait import wait_until
 
+pytestmark = pytest.mark.insecure("the tool starts its own nodes")
+
 _SEED = int(os.environ.get("RAFTKV_SEED", 7))
 _SECONDS = int(os.environ.get("RAFTKV_TORTURE_SECONDS", 50))
 _ALL = {"kill", "pause", "cut", "delay", "power", "clock", "disk", "wipe"}

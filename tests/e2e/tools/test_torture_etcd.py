@@ -12,7 +12,7 @@ from harness.tiers import bounds_apply
 from test_torture import has_shim, torture
 
 pytestmark = [pytest.mark.skipif(not has_shim(), reason="built with sanitizers, so without the shim"),
-              pytest.mark.deadline(250)]
+              pytest.mark.deadline(250), pytest.mark.insecure("the tool starts its own nodes")]
 
 
 def run(directory, *args):

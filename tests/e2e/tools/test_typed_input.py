@@ -44,6 +44,7 @@ def test_arguments_that_mean_something_to_the_parser_stay_as_they_are(alone):
             assert alone.client.range((command + text).encode()).kvs[0].value == text.encode()
 
 
+@pytest.mark.insecure("turns logins on by itself")
 def test_lists_durations_and_passwords(alone):
     subprocess.run([BIN_DIR / "raftkvctl", f"--endpoints=127.0.0.1:{free_port()}, {alone.address}",
                     "--command-timeout=1m30s", "put", "k", "v"], check=True)

@@ -18,7 +18,8 @@ from harness.wait import wait_until
 from kubernetes_values import deployment, secret
 from selenium.webdriver.common.keys import Keys
 
-pytestmark = [pytest.mark.ecosystem, pytest.mark.raftkv_only, pytest.mark.deadline(120)]
+pytestmark = [pytest.mark.ecosystem, pytest.mark.raftkv_only, pytest.mark.deadline(120),
+              pytest.mark.insecure("the browser has no certificate")]
 
 
 @pytest.fixture(scope="module")
