@@ -3,12 +3,14 @@
 import contextlib
 import dataclasses
 import functools
+import shutil
+import subprocess
 import time
 from collections.abc import Collection
 
 from compare import generator, reset
 from compare.calls import OK, methods, short_name
-from compare.comparison import Mismatch, compare
+from compare.comparison import NO_ANSWER, Mismatch, Outcome, compare
 from compare.session import Stopped
 from compare.setups import Target
 from compare.shrink import Numbered, shrink
@@ -62,6 +64,11 @@ def check_seed(targets: list[Target], seed: int, tally: Tally, only: Collection[
     if outcome.mismatches and outcome.had_election:
         print(f"seed {seed} is played again, because calls may fail during an election", flush=True)
         outcome = compare(targets, seed, steps)
+    for target in targets:
+        if target.etcd and _has_crashed(target, outcome):
+            print(f"seed {seed} has crashed etcd, so only raftkv's set-ups are compared", flush=True)
+            outcome.mismatches = [each for each in outcome.mismatches if each.target is not target]
+            _start_empty(target)
     if outcome.mismatches:
         # A difference between two set-ups of raftkv matters most.
         first = min(outcome.mismatches, key=lambda each: (each.target.etcd, each.entry.step))
@@ -69,6 +76,21 @@ def check_seed(targets: list[Target], seed: int, tally: Tally, only: Collection[
     tally.calls += len(outcome.record)
     tally.answered.update(entry.call.method for entry in outcome.record)
     tally.succeeded.update(entry.call.method for entry in outcome.record if entry.answer and entry.answer.code == OK)
+
+
+def _has_crashed(target: Target, outcome: Outcome) -> bool:
+    """etcd panics on some transactions, such as one that deletes all keys and then keeps the value of one."""
+    if not any(each.target is target and each.found.code == NO_ANSWER for each in outcome.mismatches):
+        return False
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        target.cluster.nodes[0].process.wait(patient(2))
+    return not target.cluster.nodes[0].running
+
+
+def _start_empty(target: Target) -> None:
+    """With its data, etcd would apply the same entry again."""
+    shutil.rmtree(target.cluster.nodes[0].data_dir)
+    target.cluster.start()
 
 
 def _explain(reference: Target, seed: int, steps: Numbered, first: Mismatch) -> str:
