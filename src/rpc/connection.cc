@@ -133,7 +133,7 @@ struct Connection::Callbacks {
       return 0;
     }
     const Stream* const stream = Find(session, frame->hd.stream_id);
-    if (stream == nullptr || stream->is_half_closed_) return 0;
+    if (stream == nullptr || stream->is_half_closed_ || stream->takes_rest_) return 0;
     return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
                                      NGHTTP2_NO_ERROR);
   }

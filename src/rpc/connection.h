@@ -64,6 +64,8 @@ class Stream {
   // Ends the call at once. OnClosed follows.
   void Cancel();
 
+  // Resets the stream of a plain request that is still arriving, once its response has been sent.
+  void RefuseRest();
   // These two answer a plain request (see TakesPlainRequest). The names of `fields` are in lower
   // case. EndMessages ends the answer.
   void SendHead(int http_status, const Fields& fields);
@@ -146,6 +148,9 @@ class Stream {
   bool is_half_closed_ = false;  // the other side sends no more
   bool is_held_ = false;
   bool is_plain_ = false;  // carries HTTP without gRPC
+  // The rest of the request is read and dropped if the response comes first. Otherwise the stream
+  // is reset, and then curl loses the response.
+  bool takes_rest_ = false;
   bool is_exempt_ = false;
   size_t kept_bytes_ = 0;
   size_t others_share_ = 0;  // the part of unsent_ that counts for other calls sharing it

@@ -20,7 +20,7 @@ constexpr size_t kReserveFactor = 4;
 
 void Stream::BeginCall() {
   if (!headers_.has_grpc_content_type) {
-    is_plain_ = TakesPlainRequest();
+    takes_rest_ = is_plain_ = TakesPlainRequest();
     if (is_plain_) return;
     // Other clients than gRPC's would take the usual status, 200, for a success.
     http_status_ = 415;
@@ -43,6 +43,7 @@ void Stream::Read(std::string_view data) {
       return OnMessage(std::string(data));
     }
     http_status_ = 429;
+    takes_rest_ = false;
     return Finish(kResourceExhaustedCode, "the requests on this connection take too much memory");
   }
   OnBytes();
@@ -210,6 +211,14 @@ void Stream::Resume() {
   } else if (std::exchange(is_deferred_, false)) {
     nghttp2_session_resume_data(connection_->session_, id_);
   }
+  connection_->WantToSend();
+}
+
+void Stream::RefuseRest() {
+  takes_rest_ = false;
+  if (connection_ == nullptr) return;
+  if (nghttp2_session_get_stream_local_close(connection_->session_, id_) != 1) return;
+  nghttp2_submit_rst_stream(connection_->session_, NGHTTP2_FLAG_NONE, id_, NGHTTP2_NO_ERROR);
   connection_->WantToSend();
 }
 

@@ -267,6 +267,11 @@ def test_half_a_session_is_refused(node, prefix):
     assert node.client.get(prefix + b"k") is None
 
 
+def test_curl_gets_a_refusal_that_comes_while_it_sends(node, prefix):
+    """With TLS, curl speaks HTTP/2."""
+    assert curl(node, "PUT", key_path(prefix + b"k"), b"x" * (10 << 20)).error_code == "request_too_large"
+
+
 @pytest.mark.perf
 def test_bodies_that_nobody_reads_are_bounded(node, prefix):
     body = b"x" * (40 << 20)
@@ -284,7 +289,7 @@ def test_keys_that_wait_leave_room_for_health(make_cluster):
         node.kill()
     (node, *_) = cluster.nodes
     waiting = [subprocess.Popen(
-        ["curl", "-s", "-o", "/dev/null", f"http://127.0.0.1:{node.http_port}/v1/kv/k"])
+        ["curl", "-s", "-o", "/dev/null", f"{node.http_url}/v1/kv/k"])
         for _ in range(40)]
     try:
         for _ in range(5):

@@ -32,6 +32,7 @@ Http2Request::Http2Request(HttpResources* resources, HttpClients* clients, rpc::
 void Http2Request::OnHead(const rpc::Fields& fields) {
   body_timer_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + resources_->limits.body, [this] {
     if (reader_) Refuse({408, "request_timeout", "the request's body took too long to come"});
+    if (stream_ != nullptr) stream_->RefuseRest();
   });
   reader_->ReadHttp2Head(fields);
   is_head_ = reader_->request().method == "HEAD";
