@@ -18,6 +18,9 @@
 namespace raftkv::server {
 namespace {
 
+// A change of members is copied on its way to the raft thread, and is computed there.
+constexpr size_t kChangeBytesMax = 16 << 10;
+
 // An answer that the leader has made names its new member already.
 Done<etcdserverpb::MemberAddResponse> NamingTheNewMember(
     NodeId id, Done<etcdserverpb::MemberAddResponse> done) {
@@ -168,6 +171,7 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
 
 void ClusterApi::MemberAdd(etcdserverpb::MemberAddRequest request, const RequestContext& context,
                            Done<etcdserverpb::MemberAddResponse> done) {
+  if (request.ByteSizeLong() > kChangeBytesMax) return done(ErrBadMemberUrls(), {});
   const std::vector<std::string> urls{request.peerurls().begin(), request.peerurls().end()};
   const NodeId id = NewMemberId(identity_.cluster_id, urls,
                                 std::chrono::system_clock::now().time_since_epoch().count());
@@ -230,9 +234,7 @@ ConfigChange ClusterApi::ToChange(const raftkvpb::SiteChange& request, NodeId fr
 
 void ClusterApi::ChangeSites(raftkvpb::SiteChange request, const RequestContext& context,
                              Done<etcdserverpb::MemberAddResponse> done) {
-  // The change is computed on the raft thread.
-  constexpr size_t kSiteChangeBytesMax = 16 << 10;
-  if (request.ByteSizeLong() > kSiteChangeBytesMax) return done(ErrRequestTooLarge(), {});
+  if (request.ByteSizeLong() > kChangeBytesMax) return done(ErrRequestTooLarge(), {});
   const NodeId fresh(RandomId());
   const auto finish = [this, states_preference = request.has_prefer(), done = std::move(done)](
                           Status status, etcdserverpb::MemberAddResponse&& response) {
@@ -296,6 +298,7 @@ void ClusterApi::MemberRemove(etcdserverpb::MemberRemoveRequest request,
 void ClusterApi::MemberUpdate(etcdserverpb::MemberUpdateRequest request,
                               const RequestContext& context,
                               Done<etcdserverpb::MemberUpdateResponse> done) {
+  if (request.ByteSizeLong() > kChangeBytesMax) return done(ErrBadMemberUrls(), {});
   const std::vector<std::string> urls{request.peerurls().begin(), request.peerurls().end()};
   Change(
       "/etcdserverpb.Cluster/MemberUpdate", request, context,

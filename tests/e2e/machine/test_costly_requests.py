@@ -5,7 +5,7 @@ import threading
 import grpc
 import pytest
 from harness import auth, gateway
-from harness.client import Client, RpcFailed, op_put
+from harness.client import RpcFailed, op_put
 from memory_limit import MARKS, RANDOM, TOO_MANY, assert_peak_below, at_once, field, limited_node
 
 pytestmark = MARKS
@@ -24,7 +24,7 @@ def outcomes(node, method, request, clients=16, **options):
     together = threading.Barrier(clients)
 
     def send(_):
-        with Client(node.address) as client:
+        with node.connect() as client:
             together.wait()
             try:
                 client.channel.unary_unary(f"/etcdserverpb.{method}")(request, 200, wait_for_ready=True, **options)
@@ -35,6 +35,7 @@ def outcomes(node, method, request, clients=16, **options):
     return set(at_once(clients, send))
 
 
+@pytest.mark.insecure("needs a client without a login")
 def test_strangers_get_the_usual_errors_for_huge_transactions(make_cluster):
     node = limited_node(make_cluster, 16).start().wait_ready()
     auth.enable(node.client)
@@ -56,9 +57,8 @@ def test_the_largest_permitted_transaction_is_served_for_some_of_many_clients(ma
 
 def test_empty_and_unknown_fields_count_in_any_method(make_cluster):
     node = limited_node(make_cluster, 16).start().wait_ready()
-    auth.enable(node.client)
-    for method, request in [("Cluster/MemberAdd", field(1) * 700_000), ("KV/Range", field(15) * 700_000),
-                            ("Lease/LeaseKeepAlive", field(15) * 500_000)]:
+    for method, request in [("Cluster/MemberAdd", field(1) * 700_000), ("Cluster/MemberUpdate", field(2) * 700_000),
+                            ("KV/Range", field(15) * 700_000), ("Lease/LeaseKeepAlive", field(15) * 500_000)]:
         (alone,) = outcomes(node, method, request[:20], 1)
         assert outcomes(node, method, request) - {TOO_MANY} == {alone}
     assert_peak_below(node)
@@ -86,7 +86,7 @@ def test_many_connections_read_pages_and_put_large_values(make_cluster, processo
 
     def work(number):
         done = 0
-        with Client(node.address, 200) as client:
+        with node.connect(200) as client:
             for _ in range(8):
                 try:
                     assert len(client.range(b"pods/%04d" % (number * 70), range_end=b"pods0", limit=150).kvs) == 150
