@@ -165,6 +165,8 @@ DIFFERENCES = (
     Difference("`HashKV` covers only live keys", ("Maintenance/Hash",), reduce=without("hash")),
     Difference("At the compact revision itself, etcd names the compaction before", ("Maintenance/HashKV",),
                is_not_sent=_hashes_compact_revision),
+    Difference("it still answers for the revisions of its last compactions", ("Maintenance/HashKV",),
+               is_not_sent=_refused("has been compacted")),
     Difference("A transaction may put a key and then delete it", ("Watch/",), reduce_pair=_put_and_deleted),
     Difference("Keys that tie in a sorted range", ("KV/Range", "KV/Txn"), reduce=forget_order_of_ties),
     Difference("`LeaseLeases` lists leases by their ids", ("Lease/LeaseLeases",), reduce=_sort_leases),
