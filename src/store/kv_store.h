@@ -260,11 +260,8 @@ class KvStore {
   StatusOr<std::optional<Lease>> FindLease(int64_t id) const;
   // Returns up to `max` leases by ascending id, from the first one whose id is above `after`.
   StatusOr<std::vector<Lease>> Leases(std::optional<int64_t> after, size_t max) const;
-  // Returns the keys attached to a lease, in byte order. Returns ErrReadTooLarge when they would
-  // take more memory than kReadAnswerBytesMax.
-  StatusOr<std::vector<std::string>> LeaseKeys(int64_t id,
-                                               const MayGoOn& may_go_on = nullptr) const;
-  // Does the same, but writes them to `keys`.
+  // Writes the keys attached to a lease to `keys`, in byte order. Returns ErrReadTooLarge when they
+  // take more than kReadAnswerBytesMax.
   Status EncodeLeaseKeys(int64_t id, const MayGoOn& may_go_on, EncodedKeys* keys) const;
   // Returns whether the lease has a key that is not in `keys`.
   StatusOr<bool> LeaseHasKeyOutside(int64_t id, const KeySet& keys) const;

@@ -311,19 +311,6 @@ StatusOr<std::vector<Lease>> KvStore::Leases(std::optional<int64_t> after, size_
       [&](const UnversionedRecords& records) { return ReadLeases(records, after, max); });
 }
 
-StatusOr<std::vector<std::string>> KvStore::LeaseKeys(int64_t id, const MayGoOn& may_go_on) const {
-  const auto after_key = [&may_go_on](size_t keys, size_t bytes) {
-    return !may_go_on || may_go_on({.keys = keys, .kept = bytes}) ? Status::Ok()
-                                                                  : ErrReadCancelled();
-  };
-  const auto read_keys = [&](const UnversionedRecords& records) {
-    return ReadLeaseKeys(records, id, kReadAnswerBytesMax, after_key);
-  };
-  RAFTKV_ASSIGN_OR_RETURN(LeaseKeysRead read, WithLeases(read_keys));
-  if (read.more) return ErrReadTooLarge(kReadAnswerBytesMax);
-  return std::move(read.keys);
-}
-
 Status KvStore::EncodeLeaseKeys(int64_t id, const MayGoOn& may_go_on, EncodedKeys* keys) const {
   const auto add = [&](std::string_view key) -> StatusOr<bool> {
     keys->AddLeaseKey(key);

@@ -201,7 +201,7 @@ class AgedStore {
     allowed.Add("a", "z");
     Count("lease", [&] { return store().FindLease(kLease).status(); });
     Count("leases", [&] { return store().Leases({}, 100).status(); });
-    Count("lease's keys", [&] { return store().LeaseKeys(kLease).status(); });
+    Count("lease's keys", [&] { return KeysOfLease(store(), kLease).status(); });
     Count("lease's rights", [&] { return store().LeaseHasKeyOutside(kLease, allowed).status(); });
     Try(CommandType::kPut, Leased("queue/new", kLease));
     Try(CommandType::kLeaseRevoke, RevokeOf(kLease));

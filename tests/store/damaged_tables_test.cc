@@ -117,7 +117,7 @@ Answers AskEverything(const KvStore& store) {
        [](const KvStore::History& read) { return std::to_string(read.changes->list.size()); });
   note("leases", store.Leases(std::nullopt, SIZE_MAX),
        [](const auto& leases) { return std::to_string(leases.size()); });
-  note("keys of a lease", store.LeaseKeys(1),
+  note("keys of a lease", KeysOfLease(store, 1),
        [](const auto& keys) { return std::to_string(keys.size()); });
   return answers;
 }

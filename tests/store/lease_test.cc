@@ -54,7 +54,7 @@ class LeaseTest : public testing::Test {
     return node_.Apply(CommandType::kPut, PutWith(key, lease));
   }
   Lease Find(int64_t id) { return node_.store().FindLease(id).value().value_or(Lease()); }
-  std::vector<std::string> Keys(int64_t id) { return node_.store().LeaseKeys(id).value(); }
+  std::vector<std::string> Keys(int64_t id) { return KeysOfLease(node_.store(), id).value(); }
 
   // As the leader of term 1, which all entries here are of.
   void Expire(const std::vector<int64_t>& ids, Term term = Term(1)) {
@@ -356,7 +356,7 @@ TEST_F(LeaseTest, ASnapshotBringsTheLeases) {
   other.store().SwitchTo(Stage(&other, ChunksOf(&node_, 5)));
   EXPECT_THAT(seen, ElementsAre(LeaseEvent{LeaseEvent::Kind::kReplaced}));
   EXPECT_EQ(other.store().FindLease(-3).value(), Find(-3));
-  EXPECT_THAT(other.store().LeaseKeys(-3).value(), ElementsAre("a"));
+  EXPECT_THAT(KeysOfLease(other.store(), -3).value(), ElementsAre("a"));
 }
 
 TEST_F(LeaseTest, ARestoreKeepsLeases) {
@@ -379,7 +379,7 @@ TEST_F(LeaseTest, ARestoreKeepsLeases) {
   EXPECT_EQ((*store)->FindLease(7).value(),
             (Lease{.id = 7, .ttl_s = 60, .granted = kRestoredPosition.index}))
       << "indexes of the former log mean nothing in the new one";
-  EXPECT_THAT((*store)->LeaseKeys(7).value(), ElementsAre("a"));
+  EXPECT_THAT(KeysOfLease(**store, 7).value(), ElementsAre("a"));
   EXPECT_EQ((*store)->applied().leases, 2u);
 }
 
@@ -416,7 +416,7 @@ class LargeLeaseTest : public LeaseTest {
 
   // The node's own index does not see these changes.
   std::vector<std::string> StoredKeys(int64_t id) {
-    return ReadLeaseKeys({node_.engine().db(), node_.engine().kv()}, id, SIZE_MAX)->keys;
+    return ReadLeaseKeys({node_.engine().db(), node_.engine().kv()}, id).value();
   }
 
   static constexpr LeaseEndRoom kRoom{.keys_max = 2};

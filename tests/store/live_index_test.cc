@@ -80,8 +80,8 @@ class IndexRun {
     const UnversionedRecords disk(node_->engine().db(), node_->engine().kv());
     ASSERT_TRUE(store().Leases({}, 9).value() == ReadLeases(disk, {}, 9).value());
     const int64_t id = 1 + Below(2);
-    const std::vector<std::string> expected = ReadLeaseKeys(disk, id, SIZE_MAX)->keys;
-    const auto got = store().LeaseKeys(id, meanwhile);
+    const std::vector<std::string> expected = ReadLeaseKeys(disk, id).value();
+    const auto got = KeysOfLease(store(), id, meanwhile);
     if (got.status().code() == Code::kCancelled) return;
     ASSERT_EQ(got.value(), expected);
   }
@@ -134,7 +134,7 @@ TEST(LiveIndex, ReadsAreRightWhileAnotherThreadWrites) {
       IndexRun run(&node, seed);
       do {
         run.CheckRange();
-        EXPECT_TRUE(node.store().LeaseKeys(1).ok());
+        EXPECT_TRUE(KeysOfLease(node.store(), 1).ok());
       } while (is_writing && !HasFailure());
     });
   }

@@ -218,7 +218,7 @@ class ModelRun {
   void CheckLeases() {
     size_t keys = 0;
     for (const auto& [id, ttl] : model_.leases()) {
-      ASSERT_EQ(node_.store().LeaseKeys(id).value(), model_.LeaseKeys(id)) << id;
+      ASSERT_EQ(KeysOfLease(node_.store(), id).value(), model_.LeaseKeys(id)) << id;
       keys += model_.LeaseKeys(id).size();
     }
     ASSERT_EQ(node_.CountKind(kLeaseKind), model_.leases().size());

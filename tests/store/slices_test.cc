@@ -106,7 +106,7 @@ class SlicesTest : public testing::Test {
   }
   static auto SeenByClients(TestNode* node) {
     const KvStore& store = node->store();
-    return std::tuple(node->GetRange("a", "z")->SerializeAsString(), *store.LeaseKeys(kLease),
+    return std::tuple(node->GetRange("a", "z")->SerializeAsString(), *KeysOfLease(store, kLease),
                       *store.FindLease(kLease), store.key_total(), store.key_writes().deletes);
   }
   static auto CountSliceFiles(const TestNode& node) {

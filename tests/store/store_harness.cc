@@ -9,6 +9,7 @@
 
 #include "common/check.h"
 #include "common/membership_codec.h"
+#include "common/streaming/message_reader.h"
 #include "store/mvcc/whole_records.h"
 #include "store/records/mvcc.h"
 #include "store/records/times.h"
@@ -277,6 +278,18 @@ etcdserverpb::DeleteRangeRequest DeleteOf(const std::string& key, const std::str
   request.set_key(key);
   request.set_range_end(end);
   return request;
+}
+
+StatusOr<std::vector<std::string>> KeysOfLease(const KvStore& store, int64_t id,
+                                               const MayGoOn& may_go_on) {
+  const MayGoOn always = [](const ScanWork&) { return true; };
+  EncodedKeys keys;
+  RAFTKV_RETURN_IF_ERROR(store.EncodeLeaseKeys(id, may_go_on ? may_go_on : always, &keys));
+  etcdserverpb::LeaseTimeToLiveResponse response;
+  RAFTKV_ASSIGN_OR_RETURN(const std::string bytes,
+                          MessageReader(keys.TakeAnswer(response)).ReadRest());
+  RAFTKV_CHECK(response.ParseFromString(bytes), "the keys of a lease are no valid response");
+  return std::vector<std::string>(response.keys().begin(), response.keys().end());
 }
 
 std::unique_ptr<Engine> CheckpointOf(TestNode* node, const std::string& path) {

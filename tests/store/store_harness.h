@@ -122,6 +122,10 @@ class TestNode {
 etcdserverpb::PutRequest PutOf(const std::string& key, const std::string& value);
 etcdserverpb::DeleteRangeRequest DeleteOf(const std::string& key, const std::string& end = "");
 
+// Returns the keys of a lease, as a client gets them.
+StatusOr<std::vector<std::string>> KeysOfLease(const KvStore& store, int64_t id,
+                                               const MayGoOn& may_go_on = nullptr);
+
 // A checkpoint of `node` as of now, opened, in `path`.
 std::unique_ptr<Engine> CheckpointOf(TestNode* node, const std::string& path);
 

@@ -37,7 +37,7 @@ struct ClientServices {
     ReadLanes* lanes = nullptr;                  // for reads that may be large
     Logins* logins = nullptr;
     AuditLog* audit = nullptr;  // null: there is none
-    MemoryBudget* memory = nullptr;
+    MemoryBudget* memory = StandaloneBudget();
     KvApi::WhenCompacted when_compacted;
     std::function<bool()> has_replayed_rights;  // as in Gate::Parts
     WatchHubOptions watch;

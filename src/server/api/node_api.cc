@@ -21,18 +21,7 @@ NodeApi::NodeApi(const ServerOptions& options, const MemberIdentity& identity, c
       lanes_(parts.lanes),
       sends_etcd_snapshots_(options.snapshot_format == "etcd"),
       admin_(kAdminThreads, "admin"),
-      clients_(options, identity,
-               {parts.store, parts.raft_loop, parts.lease_loop, parts.event_loop, parts.readers,
-                parts.lanes, parts.logins, parts.audit, parts.memory,
-                std::bind_front(&store::ApplyLoop::WhenCompacted, parts.apply_loop),
-                // A new member must also have applied the entry that added it to the cluster,
-                // and a restored one the entry that raises the revision.
-                [this, parts, self = identity.id] {
-                  const store::AppliedRecord applied = parts.store->applied();
-                  return applied.position.index >= parts.last_rights_change &&
-                         !applied.awaits_raise && cluster_.AppliedConfiguration().Contains(self);
-                },
-                WatchOptions(options, parts.memory)}),
+      clients_(options, identity, PartsForClients(options, identity.id, parts)),
       refusal_log_(&parts.memory->refusals(), &clients_.recorder),
       cluster_(options, identity, &clients_.path, &clients_.gate, parts.store, parts.raft_loop,
                &admin_, parts.members, std::move(base)),
@@ -49,6 +38,22 @@ NodeApi::NodeApi(const ServerOptions& options, const MemberIdentity& identity, c
       MakeMethods(&clients_, {&cluster_, &maintenance_, &monitor_, &activity_, &revisions_,
                               std::bind_front(&NodeApi::Snapshot, this)});
   clients_.watch.loop().Start();
+}
+
+ClientServices::Parts NodeApi::PartsForClients(const ServerOptions& options, NodeId self,
+                                               const Parts& parts) {
+  Parts all = parts;
+  all.raft = parts.raft_loop;
+  all.when_compacted = std::bind_front(&store::ApplyLoop::WhenCompacted, parts.apply_loop);
+  // A new member must also have applied the entry that added it to the cluster, and a restored one
+  // the entry that raises the revision.
+  all.has_replayed_rights = [this, parts, self] {
+    const store::AppliedRecord applied = parts.store->applied();
+    return applied.position.index >= parts.last_rights_change && !applied.awaits_raise &&
+           cluster_.AppliedConfiguration().Contains(self);
+  };
+  all.watch = WatchOptions(options, parts.memory);
+  return all;
 }
 
 Status NodeApi::CheckReads(std::chrono::milliseconds patience) const {

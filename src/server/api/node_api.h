@@ -3,7 +3,6 @@
 
 #include <chrono>
 
-#include "common/machine/memory_budget.h"
 #include "common/membership.h"
 #include "common/worker_pool.h"
 #include "server/activity/refusal_log.h"
@@ -24,24 +23,17 @@ namespace raftkv::server {
 // Owns the API classes and what they share. Thread-safe.
 class NodeApi {
  public:
-  struct Parts {
+  // The constructor fills in `raft`, `when_compacted`, `has_replayed_rights` and `watch`.
+  struct Parts : ClientServices::Parts {
     store::Engine* engine = nullptr;
-    store::KvStore* store = nullptr;
     store::ApplyLoop* apply_loop = nullptr;
     RaftLoop* raft_loop = nullptr;
-    LeaseLoop* lease_loop = nullptr;
-    const rpc::EventLoop* event_loop = nullptr;  // null: clients have loops of their own
-    WorkerPool* readers = nullptr;               // for small work that may wait for the disk
-    ReadLanes* lanes = nullptr;                  // for reads that may be large
-    WorkerPool* background = nullptr;            // one thread, for what takes long and can wait
+    WorkerPool* background = nullptr;  // one thread, for what takes long and can wait
     MemberClient members = {};
-    Logins* logins = nullptr;
-    AuditLog* audit = nullptr;  // null: there is none
     CollectMetrics metrics = nullptr;
     CompleteReport complete_report = nullptr;
     Index last_rights_change = {};  // see store::LogSummary
     EventJournal* journal = nullptr;
-    MemoryBudget* memory = StandaloneBudget();
   };
   // Keeps the parts, which must outlive this object. `base` is as for ClusterApi.
   NodeApi(const ServerOptions& options, const MemberIdentity& identity, const Parts& parts,
@@ -82,6 +74,8 @@ class NodeApi {
   }
 
  private:
+  ClientServices::Parts PartsForClients(const ServerOptions& options, NodeId self,
+                                        const Parts& parts);
   void Snapshot(const CallSpec& spec, ServerCall* call);
 
   WorkerPool* const readers_;

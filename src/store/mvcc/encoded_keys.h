@@ -43,9 +43,8 @@ class EncodedKeys {
     memory_max_ = memory_max;
   }
   // Lets nearly all further keys go to the file, in small pieces, so that an answer that is read
-  // slowly takes little memory. It lasts until Clear, and needs may_spill().
+  // slowly takes little memory. It lasts until Clear, and needs SpillTo.
   void SpillAtOnce() { spills_at_once_ = true; }
-  bool may_spill() const { return space_ != nullptr; }
   // Takes large pieces from `pool`, to which they return once they are sent.
   void UseBuffersOf(BufferPool* pool) { pool_ = pool; }
   // Drops all keys, for a read that begins again.

@@ -38,21 +38,14 @@ StatusOr<std::vector<Lease>> ReadLeases(const UnversionedRecords& records,
   return leases;
 }
 
-StatusOr<LeaseKeysRead> ReadLeaseKeys(const UnversionedRecords& records, int64_t id,
-                                      size_t bytes_max,
-                                      const std::function<Status(size_t, size_t)>& after_key) {
-  LeaseKeysRead read;
-  size_t bytes = 0;
+StatusOr<std::vector<std::string>> ReadLeaseKeys(const UnversionedRecords& records, int64_t id) {
+  std::vector<std::string> keys;
   const auto add = [&](std::string_view key) -> StatusOr<bool> {
-    bytes += sizeof(std::string) + key.size();
-    read.more = bytes > bytes_max;
-    if (read.more) return false;
-    read.keys.emplace_back(key);
-    if (after_key) RAFTKV_RETURN_IF_ERROR(after_key(read.keys.size(), bytes));
+    keys.emplace_back(key);
     return true;
   };
   RAFTKV_RETURN_IF_ERROR(records.ForEachLeaseKey(id, "", add));
-  return read;
+  return keys;
 }
 
 StatusOr<bool> LeaseHasKeyOutside(const UnversionedRecords& records, int64_t id,

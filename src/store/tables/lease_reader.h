@@ -27,15 +27,8 @@ StatusOr<std::optional<Lease>> ReadLease(rocksdb::DB* db, const FamilyHandle& kv
 StatusOr<std::vector<Lease>> ReadLeases(const UnversionedRecords& records,
                                         std::optional<int64_t> after, size_t max);
 
-struct LeaseKeysRead {
-  std::vector<std::string> keys;
-  bool more = false;  // the lease has more keys after these
-};
-// Returns the keys attached to a lease, in byte order, until they take `bytes_max` in memory.
-// `after_key` may end the read with an error.
-StatusOr<LeaseKeysRead> ReadLeaseKeys(
-    const UnversionedRecords& records, int64_t id, size_t bytes_max,
-    const std::function<Status(size_t keys, size_t bytes)>& after_key = nullptr);
+// Returns the keys attached to a lease, in byte order.
+StatusOr<std::vector<std::string>> ReadLeaseKeys(const UnversionedRecords& records, int64_t id);
 
 // Returns whether the lease has a key that is not in `keys`; see LeaseTable::HasKeyOutside.
 StatusOr<bool> LeaseHasKeyOutside(const UnversionedRecords& records, int64_t id,

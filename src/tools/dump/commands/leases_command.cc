@@ -1,6 +1,5 @@
 // raftkv-dump leases: the leases of the applied state, and the keys attached to them.
 #include <cstdint>
-#include <limits>
 #include <map>
 #include <optional>
 #include <string>
@@ -73,10 +72,7 @@ Status LeasesCommand::CountKeys(store::Engine* engine, Report* report) {
 Status LeasesCommand::Show(store::Engine* engine, const store::Lease& lease, Report* report) const {
   std::vector<std::string> keys;
   if (keys_) {
-    RAFTKV_ASSIGN_OR_RETURN(store::LeaseKeysRead read,
-                            store::ReadLeaseKeys({engine->db(), engine->kv()}, lease.id,
-                                                 std::numeric_limits<size_t>::max()));
-    keys = std::move(read.keys);
+    RAFTKV_ASSIGN_OR_RETURN(keys, store::ReadLeaseKeys({engine->db(), engine->kv()}, lease.id));
   }
   const auto count = counts_.find(lease.id);
   const uint64_t attached = count == counts_.end() ? 0 : count->second;
