@@ -244,11 +244,14 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const std::shared_ptr<const AuthState> changed_auth = applier.ChangedAuth();
   if (changed_auth) PublishAuth(changed_auth);
   BatchWriter& writer = applier.writer();
+  NoteLayout(*writer.view(), applying_);
   const bool is_sliced = writer.is_sliced();
   if (is_sliced) {
     CommitSlices(applier.applied());
     writer.IndexEmptiedRanges();
   } else {
+    // The view's iterators would keep the memtables alive for whose flush Write may wait.
+    (void)MvccView(std::move(*writer.view()));
     Write(&batch_);
   }
   ClearForReuse(&batch_);
@@ -278,7 +281,6 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   if (applier.cluster_changed()) TrackQuotas(/*has_same_keys=*/true);
   puts_ += writes.puts;
   deletes_ += writes.deletes;
-  NoteLayout(*writer.view(), applying_);
   UpdateLayout(layout_before, applier.cluster_changed());
   if (applier.term_start()) {
     std::lock_guard lock(mutex_);

@@ -16,7 +16,7 @@ raftkv_test(server_auth_test
           config/retention_test.cc config/stray_spaces_test.cc
   DEPENDS raftkv_server wal_testing)
 raftkv_test(admission_test
-  SOURCES admission/call_memory_test.cc memory_limit_test.cc quotas/quota_state_test.cc
+  SOURCES admission/cache_fitter_test.cc admission/call_memory_test.cc memory_limit_test.cc quotas/quota_state_test.cc
           activity/client_rates_test.cc net/connection_shares_test.cc
   DEPENDS raftkv_server wal_testing)
 raftkv_test(health_test

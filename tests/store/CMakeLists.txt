@@ -16,6 +16,7 @@ raftkv_test(store_test
 # The parts that have threads.
 raftkv_test(store_threads_test
   SOURCES apply_loop_test.cc key_counts_test.cc live_index_test.cc memtable_test.cc switch_test.cc
+          memory/rocksdb_memory_test.cc
   DEPENDS raftkv_store_harness)
 
 raftkv_test(store_model_test

@@ -37,8 +37,10 @@ void ReadLanes::Prepare(store::EncodedKeys* encoded) const {
 // Answers that clients read slowly would otherwise fill the memory, and stop everybody's scans.
 void ReadLanes::SpillIfCrowded(const Job& job) const {
   if (job.keys == nullptr || spill_ == nullptr) return;
+  // The pool may be free while RocksDB has taken the memory behind it.
+  const bool lacks_room = memory_->SpareBytes() < memory_->pool_bytes() / 4;
   const std::lock_guard lock(mutex_);
-  if (!scheduler_.is_crowded()) return;
+  if (!scheduler_.is_crowded() && !lacks_room) return;
   // The files are scarce too. The last ones are for answers that are too large for the memory.
   const int eighths = scheduler_.MayBorrowSlice(job.origin.holder) ? 7 : 5;
   if (spill_->files() < SpillSpace::kFilesMax / 8 * eighths) job.keys->SpillAtOnce();

@@ -1,6 +1,7 @@
 #include "server/node/memory_keeper.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/events/events.h"
 #include "common/log.h"
@@ -43,7 +44,17 @@ void MemoryKeeper::Step(MemoryPlanner::Time now) {
   const MemoryPlan fitting = PlanMemory(options_.memory_flags, system_limit_bytes_,
                                         std::min(lasting, last_lasting_bytes_));
   last_lasting_bytes_ = lasting;
-  if (planner_.Step(fitting, now)) CarryOut(planner_.plan());
+  const bool is_new_plan = planner_.Step(fitting, now);
+  // A size that the operator has set is kept.
+  const uint64_t cache_bytes = options_.memory_flags.block_cache_bytes != 0
+                                   ? planner_.plan().block_cache_bytes
+                                   : cache_fitter_.Step(planner_.plan(), HeldMemoryBytes(), now);
+  const bool is_new_size = std::exchange(block_cache_bytes_, cache_bytes) != cache_bytes;
+  if (is_new_plan) {
+    CarryOut(planner_.plan());
+  } else if (is_new_size) {
+    ResizeCaches();
+  }
   // This is repeated, because a snapshot brings a new index with the size that the node started with.
   if (has_resized_) state_->FitIndexToEngine();
 }
@@ -59,6 +70,11 @@ void MemoryKeeper::CountState() {
   tokens_->LimitMemory(budget_->LastingShare(MemoryBudget::kTokens));
 }
 
+void MemoryKeeper::ResizeCaches() {
+  engine_->ResizeCaches(block_cache_bytes_, budget_->ForBuffer(store::kScanBuffersBytes));
+  has_resized_ = true;
+}
+
 void MemoryKeeper::CarryOut(const MemoryPlan& plan) {
   if (plan.limit_bytes != budget_->limit_bytes()) {
     LogEvent(EventKind::kProcess, LogLevel::kInfo,
@@ -68,8 +84,7 @@ void MemoryKeeper::CarryOut(const MemoryPlan& plan) {
   }
   budget_->SetLimit(plan.limit_bytes, plan.cache_bytes(), plan.lasting_bytes);
   tokens_->LimitMemory(budget_->LastingShare(MemoryBudget::kTokens));
-  engine_->ResizeCaches(plan.block_cache_bytes, budget_->ForBuffer(store::kScanBuffersBytes));
-  has_resized_ = true;
+  ResizeCaches();
   resizer_.Post([this, plan] {
     for (const Status& resized :
          {store::FitMergeReadahead(engine_),

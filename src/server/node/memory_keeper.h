@@ -12,6 +12,7 @@
 #include "common/worker_pool.h"
 #include "server/auth/tokens.h"
 #include "server/config/options.h"
+#include "server/node/cache_fitter.h"
 #include "store/engine/engine.h"
 #include "store/kv_store.h"
 
@@ -34,6 +35,7 @@ class MemoryKeeper {
  private:
   void CountState();
   void CarryOut(const MemoryPlan& plan);
+  void ResizeCaches();
 
   const ServerOptions& options_;
   MemoryBudget* const budget_;
@@ -41,6 +43,8 @@ class MemoryKeeper {
   store::KvStore* const state_;
   Tokens* const tokens_;
   MemoryPlanner planner_;
+  CacheFitter cache_fitter_;
+  uint64_t block_cache_bytes_ = planner_.plan().block_cache_bytes;
   uint64_t system_limit_bytes_;
   MemoryPlanner::Time next_reading_;
   MemoryPlanner::Time next_purge_;

@@ -25,12 +25,16 @@ class LongKeyBlocks : public rocksdb::FlushBlockBySizePolicyFactory {
                       static_cast<size_t>(options.block_restart_interval));
   }
 
+  // Returns how many bytes of long keys are in the index of the table that this thread is writing.
+  static size_t index_bytes() { return index_bytes_; }
+
  private:
   class Policy : public rocksdb::FlushBlockPolicy {
    public:
     // After `restart_keys` keys, a block stores a whole key again.
     Policy(rocksdb::FlushBlockPolicy* by_size, size_t restart_keys)
         : by_size_(by_size), restart_keys_(restart_keys) {}
+    ~Policy() override { index_bytes_ = 0; }
 
     // Returns whether the record begins a new block.
     bool Update(const rocksdb::Slice& key, const rocksdb::Slice& value) override {
@@ -45,7 +49,10 @@ class LongKeyBlocks : public rocksdb::FlushBlockBySizePolicyFactory {
       // They begin a block, so that the small keys before them don't use up that room.
       const bool is_first = keys_ > 0 && key.size() > kBlockBytesMax && key.size() > 2 * shared;
       const bool begins_block = is_first || (!is_free && !is_early && by_size_->Update(key, value));
-      if (begins_block) keys_ = bytes_ = 0;
+      if (begins_block) {
+        keys_ = bytes_ = 0;
+        index_bytes_ += shared;
+      }
       bytes_ += key.size() + value.size() - (keys_++ % restart_keys_ == 0 ? 0 : shared);
       return begins_block;
     }
@@ -62,6 +69,8 @@ class LongKeyBlocks : public rocksdb::FlushBlockBySizePolicyFactory {
     size_t bytes_ = 0;
     std::string last_long_key_;
   };
+
+  static inline thread_local size_t index_bytes_ = 0;
 };
 
 }  // namespace raftkv::store

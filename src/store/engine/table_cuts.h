@@ -1,5 +1,8 @@
 // Lets a merge end its tables at chosen keys. By size alone, RocksDB can't split a single block, and
 // even one block may span more of the level below than a full disk can copy at once.
+//
+// It also ends a table whose index has filled up with long keys. RocksDB holds about seven copies of
+// them until the table is finished.
 #pragma once
 
 #include <memory>
@@ -7,6 +10,9 @@
 #include <string>
 
 #include <rocksdb/sst_partitioner.h>
+
+#include "store/engine/long_key_blocks.h"
+#include "store/engine/long_keys.h"
 
 namespace raftkv::store {
 
@@ -32,7 +38,7 @@ class TableCuts : public rocksdb::SstPartitionerFixedPrefixFactory {
       while (!cuts_.empty() && keys.prev_user_key->compare(cuts_.front()) > 0)
         cuts_ = cuts_.subspan(1);
       const bool is_past = !cuts_.empty() && keys.current_user_key->compare(cuts_.front()) > 0;
-      return is_past ? rocksdb::kRequired : rocksdb::kNotRequired;
+      return is_past || EndsFullIndex(keys) ? rocksdb::kRequired : rocksdb::kNotRequired;
     }
     bool CanDoTrivialMove(const rocksdb::Slice& /*first*/,
                           const rocksdb::Slice& /*last*/) override {
@@ -40,6 +46,14 @@ class TableCuts : public rocksdb::SstPartitionerFixedPrefixFactory {
     }
 
    private:
+    static bool EndsFullIndex(const rocksdb::PartitionerRequest& keys) {
+      constexpr size_t kIndexBytesMax = 1 << 20;
+      // A long key at the end of a table would take its memory for good (long_keys.h).
+      return LongKeyBlocks::index_bytes() >= kIndexBytesMax &&
+             keys.prev_user_key->size() < kLongKeyBytes &&
+             keys.current_user_key->size() < kLongKeyBytes;
+    }
+
     std::span<const std::string> cuts_ = of_thread_;
   };
 

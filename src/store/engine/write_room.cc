@@ -40,7 +40,8 @@ void WriteRoom::AwaitWrite(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* kv, uin
     uint64_t full = 0;
     uint64_t used = 0;
     db->GetIntProperty(kv, rocksdb::DB::Properties::kNumImmutableMemTable, &full);
-    if (full + 1 < kKvMemtables) return false;
+    if (full == 0) return false;
+    // One batch can be larger than a memtable, so their number does not bound their size.
     db->GetIntProperty(kv, rocksdb::DB::Properties::kCurSizeAllMemTables, &used);
     return full >= kKvMemtables || used + bytes > kKvMemtables * memtable_bytes_;
   };

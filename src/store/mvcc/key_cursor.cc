@@ -1,5 +1,6 @@
 #include "store/mvcc/key_cursor.h"
 
+#include "common/machine/thresholds.h"
 #include "store/engine/engine_options.h"
 #include "store/records/value_record.h"
 
@@ -57,7 +58,7 @@ Status MvccView::Cursor::ScanDisk(std::string_view begin, std::string_view end) 
       CountDead(1);
       if (++dead_keys % kRemovedRunMax == 0) Reached(user_key_);
     }
-    RAFTKV_RETURN_IF_ERROR(SkipKey());
+    RAFTKV_RETURN_IF_ERROR(HoldsOldTables() ? SkipKeyWithNewIterators() : SkipKey());
   }
   return Status::Ok();
 }
@@ -68,6 +69,7 @@ bool MvccView::Cursor::Land() {
   if (!it_->Valid()) return false;
   data_key_ = it_->key().ToStringView();
   record_ = it_->value().ToStringView();
+  unchecked_bytes_ += data_key_.size() + record_.size();
   return true;
 }
 
@@ -143,6 +145,32 @@ Status MvccView::Cursor::SkipKey() {
     CountDead(1);
   }
   CountDead(kStepsMax);
+  AimBehindKey();
+  return Seek();
+}
+
+// An iterator keeps the memtables and tables of its first moment alive, and a block and a key of each
+// table. Beside heavy writes, a long scan would so hold as much again as the memory plan has for memtables.
+bool MvccView::Cursor::HoldsOldTables() {
+  // Without a snapshot, new iterators might see another state.
+  if (unchecked_bytes_ < Threshold(1 << 20, 64) || !view_->snapshot_) return false;
+  unchecked_bytes_ = 0;
+  std::string own;
+  uint64_t current = 0;
+  return it_->GetProperty("rocksdb.iterator.super-version-number", &own).ok() &&
+         view_->db_->GetIntProperty(
+             view_->kv_.get(), rocksdb::DB::Properties::kCurrentSuperVersionNumber, &current) &&
+         own != std::to_string(current);
+}
+
+Status MvccView::Cursor::SkipKeyWithNewIterators() {
+  view_->point_.reset();
+  view_->values_.reset();
+  view_->scan_.reset();
+  std::string bound = std::move(view_->bound_->bytes);
+  it_ = view_->ScanIterator();
+  view_->BoundScans(std::move(bound));
+  is_done_with_key_ = true;
   AimBehindKey();
   return Seek();
 }

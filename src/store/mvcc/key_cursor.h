@@ -51,6 +51,8 @@ class MvccView::Cursor final : public LiveWalk {
   StatusOr<bool> SeekVersion(Revision* revision);
   bool StepsAreCostly() const;
   Status SkipKey();
+  bool HoldsOldTables();
+  Status SkipKeyWithNewIterators();
 
   MvccView* const view_;
   rocksdb::Iterator* it_ = nullptr;
@@ -63,6 +65,7 @@ class MvccView::Cursor final : public LiveWalk {
   std::string target_;  // of the next seek
   KeyVersion version_;
   bool is_done_with_key_ = false;
+  size_t unchecked_bytes_ = 0;  // passed since HoldsOldTables last asked RocksDB
 };
 
 }  // namespace raftkv::store
