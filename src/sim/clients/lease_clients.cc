@@ -33,12 +33,24 @@ void LeaseClients::RenewAtDeposed() {
   if (stopped_) return;
   world_->At(100 * kMillisecond, [this] { RenewAtDeposed(); });
   for (Host* host : hosts_) {
-    if (!hosts_.Runs(*host) || !host->node.leads() || host == hosts_.Leader()) continue;
+    if (!IsDeposed(*host)) continue;
     for (const auto& holder : holders_) {
       // The holder gives the lease up, because a later renewal would hide a broken promise.
-      if (holder->id != 0) Renew(holder.get(), host, std::exchange(holder->id, 0));
+      if (holder->id != 0) RenewWhileDeposed(host, std::exchange(holder->id, 0));
     }
   }
+}
+
+// Only the last promises reach clearly beyond the TTL with which the successor began.
+void LeaseClients::RenewWhileDeposed(Host* host, int64_t id) {
+  if (!IsDeposed(*host)) return;
+  Renew(&former_holder_, host, id, [this, host, id] {
+    world_->At(20 * kMillisecond, [this, host, id] { RenewWhileDeposed(host, id); });
+  });
+}
+
+bool LeaseClients::IsDeposed(const Host& host) const {
+  return hosts_.Runs(host) && host.node.leads() && &host != hosts_.Leader();
 }
 
 void LeaseClients::ActOnLease(LeaseHolder* holder) {
@@ -94,12 +106,14 @@ void LeaseClients::WriteForLease(LeaseHolder* holder, std::string_view path,
   });
 }
 
-void LeaseClients::Renew(LeaseHolder* holder, Host* host, int64_t id) {
+void LeaseClients::Renew(LeaseHolder* holder, Host* host, int64_t id,
+                         const std::function<void()>& renewed) {
   const uint64_t asked = world_->now();
-  const uint64_t request = Expect(holder, [this, holder, id, asked](const Answer& answer) {
+  const uint64_t request = Expect(holder, [this, holder, id, asked, renewed](const Answer& answer) {
     if (!answer.status.ok()) return;
     if (answer.lease_ttl_s > 0) {
       Promise(id, asked, answer.lease_ttl_s);
+      if (renewed) renewed();
       return;
     }
     holder->id = 0;

@@ -4,6 +4,7 @@
 #include <google/protobuf/message_lite.h>
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -44,7 +45,10 @@ class LeaseClients {
   void ActOnLease(LeaseHolder* holder);
   void Grant(LeaseHolder* holder);
   void RenewAtDeposed();
-  void Renew(LeaseHolder* holder, Host* host, int64_t id);
+  void RenewWhileDeposed(Host* host, int64_t id);
+  bool IsDeposed(const Host& host) const;
+  void Renew(LeaseHolder* holder, Host* host, int64_t id,
+             const std::function<void()>& renewed = nullptr);
   void RenewRevoked(LeaseHolder* holder, int64_t id);
   void WriteForLease(LeaseHolder* holder, std::string_view path,
                      const google::protobuf::MessageLite& body, Requests::Done done);
@@ -57,6 +61,7 @@ class LeaseClients {
   Requests* const requests_;
   Rng rng_;
   std::vector<std::unique_ptr<LeaseHolder>> holders_;
+  LeaseHolder former_holder_;             // renews the leases that were given up
   std::map<int64_t, uint64_t> promises_;  // until when each lease must live at least
   bool stopped_ = false;
 };

@@ -431,7 +431,9 @@ void Checker::OnApplied(const SimNode& node, const Entry& entry, const store::Ap
   if (history_.revision() == before) return;
   if (command->type != store::CommandType::kLeaseExpire &&
       command->type != store::CommandType::kRaiseRevision) {
-    writes_[store::CommandRequestId(entry.bytes())] = entry.position();
+    const uint64_t id = store::CommandRequestId(entry.bytes());
+    // A command that was not made by a call has the id of its request.
+    writes_[requests_.try_emplace(id, id).first->second] = entry.position();
   }
   for (const KeyChange& change : history_.At(before + 1)) {
     if (!change.value) continue;

@@ -81,6 +81,7 @@ class Checker : public NodeObserver {
   void OnInterrupted(const SimNode& node, const std::vector<Entry>& entries,
                      const std::vector<store::ApplyResult>& results) override;
   void OnInstalled(const SimNode& node, const store::AppliedRecord& applied) override;
+  void OnCommand(uint64_t id, uint64_t request) override { requests_[id] = request; }
   void OnOvertaken(const SimNode& node, uint64_t request) override;
   void AfterInput(const SimNode& node) override;
 
@@ -168,6 +169,8 @@ class Checker : public NodeObserver {
   KeyHistory first_history_;
   RightsModel first_rights_;
   std::map<uint64_t, LogPosition> writes_;
+  // A node's ids of commands are random. The judges need those of the requests, which grow with time.
+  std::map<uint64_t, uint64_t> requests_;
   std::map<NodeId, std::pair<std::vector<Entry>, std::vector<store::ApplyResult>>> interrupted_;
   Index forced_to_;            // a recovery has committed the log up to here
   int64_t revision_seen_ = 0;  // by clients before that recovery

@@ -31,6 +31,7 @@ void Checker::TakeStateAt(const Checker& parent, Index index) {
       (void)rights_.Apply(change);
   }
   history_.TakeEndedLeases();
+  requests_ = parent.requests_;
   writes_ = parent.writes_;
   std::erase_if(writes_, [index](const auto& write) { return write.second.index > index; });
 }

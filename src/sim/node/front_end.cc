@@ -168,6 +168,13 @@ void FrontEnd::CheckOrder(const UnaryCall& call, int64_t revision) {
   if (writes.size() > kWritesKept) writes.pop_front();
 }
 
+std::optional<uint64_t> FrontEnd::RequestOf(const server::ReplicaWrite& write) const {
+  for (const auto& [request, call] : calls_) {
+    if (write.client_left == &call->has_left) return request;
+  }
+  return std::nullopt;
+}
+
 void FrontEnd::Cancel(uint64_t request) {
   if (const auto call = calls_.find(request); call != calls_.end()) call->second->has_left = true;
 }

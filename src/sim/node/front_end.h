@@ -67,6 +67,8 @@ class FrontEnd final : public TaskLoop {
   // Returns the address from which a connection comes.
   static std::string HostOf(uint64_t connection, uint64_t clients);
   Holder HolderOf(uint64_t request) { return ConnectionOf({request})->HolderFor({}); }
+  // Returns the request of the call that has made `write`, if any has.
+  std::optional<uint64_t> RequestOf(const server::ReplicaWrite& write) const;
 
   // Each of these two gets one answer, unless the node crashes.
   void Call(ClientCall call);

@@ -87,6 +87,8 @@ class NodeObserver {
   // OnSynced reports that they have been synced.
   virtual void OnWriting(const SimNode&, const std::vector<raft::AppendTask>&) {}
   virtual void OnSynced(const SimNode&, const Status& /*durable*/) {}
+  // Reports the id that the node has given to the command of a client's request.
+  virtual void OnCommand(uint64_t /*id*/, uint64_t /*request*/) {}
   virtual void OnOutput(const SimNode&, const raft::Output&) {}
   virtual void OnSend(const SimNode&, const raft::Message&) {}
   virtual void OnApplied(const SimNode&, const Entry&, const store::ApplyResult&) {}
@@ -180,6 +182,7 @@ class SimNode : private server::ReplicaIo {
   void Post(std::function<void(server::Replica&)> work) {
     process_->mail.push_back(std::move(work));
   }
+  NodeObserver& observer() { return *observer_; }
   // Returns when a request that begins now times out.
   server::Replica::Time Deadline() const;
   // These two are as in server::Succession.

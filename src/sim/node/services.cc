@@ -116,6 +116,8 @@ bool Services::serves_clients() const {
 }
 
 void Services::Pass(server::ReplicaWrite&& write) {
+  if (const std::optional<uint64_t> request = front_.RequestOf(write))
+    node_->observer().OnCommand(write.id, *request);
   node_->Post([write = std::move(write)](server::Replica& replica) mutable {
     replica.Write(std::move(write));
   });
