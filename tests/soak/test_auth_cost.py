@@ -8,6 +8,8 @@ import pytest
 from harness.auth import Auth, add_users, begin, log_in_root, secure, token_of
 from harness.cluster import BIN_DIR
 
+pytestmark = pytest.mark.insecure("measures set-ups of its own")
+
 DEFAULTS = {"heartbeat_ms": 100, "election_ms": 1000}
 
 

@@ -10,7 +10,7 @@ from harness.cluster import BIN_DIR
 from harness.wait import wait_until
 from harness.workload import Workload
 
-pytestmark = pytest.mark.raftkv_only
+pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("measures set-ups of its own")]
 
 _GIB = 1 << 30
 

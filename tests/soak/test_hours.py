@@ -12,6 +12,8 @@ from mixed import events
 from mixed.curves import Curves, use_of
 from mixed.load import COUNTER, Load
 
+pytestmark = pytest.mark.insecure("measures set-ups of its own")
+
 HOURS = float(os.environ.get("RAFTKV_SOAK_HOURS") or 0)
 SEED = int(os.environ.get("RAFTKV_SEED") or random.randrange(10**6))
 RATE = int(os.environ.get("RAFTKV_SOAK_RATE") or 500)

@@ -25,7 +25,8 @@ from harness.ports import free_port
 from harness.wait import wait_until
 
 pytestmark = [pytest.mark.deadline(300), pytest.mark.skipif(
-    not shutil.which("kube-apiserver"), reason="no kube-apiserver: see the top of test_kubernetes.py")]
+    not shutil.which("kube-apiserver"), reason="no kube-apiserver: see the top of test_kubernetes.py"),
+              pytest.mark.insecure("measures set-ups of its own")]
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 EVENTS = "/api/v1/namespaces/default/events"

@@ -9,6 +9,8 @@ import pytest
 from harness.cluster import BIN_DIR
 from harness.wait import wait_until
 
+pytestmark = pytest.mark.insecure("measures set-ups of its own")
+
 MILLION = 1_000_000
 
 

@@ -170,11 +170,8 @@ def test_a_compaction_leaves_no_answer_that_looks_complete(node):
 
 def test_a_list_needs_the_right_to_read_until_its_end(node):
     root, _ = enable(node.client)
-    try:
-        with begun(node, headers=f"Authorization: {token_of(node.client)}\r\n") as response:
-            Auth(root).RoleRevokePermission(role="r", key=b"a", range_end=b"b")
-            with pytest.raises(http.client.IncompleteRead) as cut:
-                response.read()
-        assert json.loads(cut.value.partial.splitlines()[1])["error"]["code"] == "permission_denied"
-    finally:
-        Auth(root).AuthDisable()
+    with begun(node, headers=f"Authorization: {token_of(node.client)}\r\n") as response:
+        Auth(root).RoleRevokePermission(role="r", key=b"a", range_end=b"b")
+        with pytest.raises(http.client.IncompleteRead) as cut:
+            response.read()
+    assert json.loads(cut.value.partial.splitlines()[1])["error"]["code"] == "permission_denied"

@@ -117,7 +117,10 @@ def test_a_stream_of_http_1_0_has_no_chunks(node, prefix):
             assert json.loads(answer.readline())["result"]["events"]
 
 
-def test_a_backup_that_is_cut_off_does_not_end_like_a_whole_one(make_cluster):
+@pytest.mark.parametrize("error", [
+    pytest.param(BROKEN_OFF, id="tls"),
+    pytest.param(ConnectionResetError, id="plain", marks=pytest.mark.insecure("looks for TCP's reset"))])
+def test_a_backup_that_is_cut_off_does_not_end_like_a_whole_one(make_cluster, error):
     (node,) = make_cluster(1).start().nodes
     for number in range(20):
         node.client.put(b"k%d" % number, b"v" * 1_000_000)
@@ -125,7 +128,7 @@ def test_a_backup_that_is_cut_off_does_not_end_like_a_whole_one(make_cluster):
         connection.sendall(b"POST /v3/maintenance/snapshot HTTP/1.0\r\n\r\n")
         assert connection.recv(12) == b"HTTP/1.1 200"
         node.kill()
-        with pytest.raises(BROKEN_OFF):
+        with pytest.raises(error):
             while connection.recv(1 << 20):
                 pass
 

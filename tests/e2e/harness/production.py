@@ -15,8 +15,9 @@ import etcd3
 from harness.auth import ROOT_PASSWORD, Auth
 from harness.certificates import Authority
 from harness.client import Client
+from harness.sanitizers import SANITIZED
 
-MEMORY_LIMIT_BYTES = 512 << 20
+MEMORY_LIMIT_BYTES = 8 << 30 if SANITIZED else 512 << 20  # Sanitizers need memory of their own.
 # What a socket from Node.open_socket raises if the node breaks the connection off, and does not close it in order.
 BROKEN_OFF = (ConnectionError, ssl.SSLError)
 
