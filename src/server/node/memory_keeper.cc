@@ -45,6 +45,8 @@ void MemoryKeeper::Step(MemoryPlanner::Time now) {
                                         std::min(lasting, last_lasting_bytes_));
   last_lasting_bytes_ = lasting;
   const bool is_new_plan = planner_.Step(fitting, now);
+  // What the cache has given up under one limit says nothing about another.
+  if (planner_.plan().limit_bytes != budget_->limit_bytes()) cache_fitter_ = {};
   // A size that the operator has set is kept.
   const uint64_t cache_bytes = options_.memory_flags.block_cache_bytes != 0
                                    ? planner_.plan().block_cache_bytes
