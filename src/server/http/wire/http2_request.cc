@@ -45,6 +45,7 @@ void Http2Request::OnHead(const rpc::Fields& fields) {
 void Http2Request::OnBody(std::string piece) {
   if (!reader_) return;
   stream_->CountKept(std::ssize(piece));
+  body_bytes_ += std::ssize(piece);
   reader_->ReadHttp2Body(piece, /*is_end=*/false);
   if (reader_->state() == HttpRequestReader::State::kRefused) Refuse(reader_->refusal());
 }
@@ -66,6 +67,7 @@ void Http2Request::OnBodyEnd() {
 }
 
 void Http2Request::Refuse(const HttpRefusal& refusal) {
+  if (stream_ != nullptr) stream_->CountKept(-body_bytes_);
   Write(resources_->Refuse(reader_->request(), refusal));
   reader_.reset();
 }

@@ -45,6 +45,7 @@ class Http2Request final : public PlainRequest,
   // Used by the connection's thread.
   rpc::Stream* stream_;                      // null: it is closed
   std::optional<HttpRequestReader> reader_;  // until the request is whole or refused
+  ptrdiff_t body_bytes_ = 0;                 // what the connection counts for `reader_`
   rpc::EventLoop::Timer body_timer_;
   bool is_head_ = false;
   bool has_begun_ = false;
