@@ -250,7 +250,8 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
     CommitSlices(applier.applied());
     writer.IndexEmptiedRanges();
   } else {
-    // The view's iterators would keep the memtables alive for whose flush Write may wait.
+    // Write may wait for a flush to free memtables, which the view's iterators would keep alive. So the
+    // view ends here, and can't be used afterwards.
     (void)MvccView(std::move(*writer.view()));
     Write(&batch_);
   }

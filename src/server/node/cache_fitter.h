@@ -18,7 +18,7 @@ class CacheFitter {
   // and grows slowly, because such memory comes in bursts that are quicker than these calls.
   uint64_t Step(const MemoryPlan& plan, uint64_t held_bytes, MemoryPlanner::Time now) {
     const uint64_t part = std::max<uint64_t>(plan.block_cache_bytes / kParts, 1);
-    // Full caches and the program itself stay below this.
+    // Except under the smallest limits, full caches and the program itself stay below this.
     const uint64_t line = plan.lasting_bytes + (plan.limit_bytes - plan.lasting_bytes) / 8 * 5;
     if (held_bytes > line) {
       yielded_parts_ = std::min(yielded_parts_ + (held_bytes - line) / part + 1, kParts - 1);
