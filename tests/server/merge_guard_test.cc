@@ -126,6 +126,14 @@ class MergeGuardTest : public ::testing::Test {
     return data.levels[0].files.size();
   }
 
+  uint64_t LiveBytes() {
+    std::vector<rocksdb::ColumnFamilyMetaData> families;
+    engine_->db()->GetAllColumnFamilyMetaData(&families);
+    uint64_t bytes = 0;
+    for (const auto& family : families) bytes += family.size + family.blob_file_size;
+    return bytes;
+  }
+
   int KeysFound() {
     const std::unique_ptr<rocksdb::Iterator> it(
         engine_->db()->NewIterator({}, engine_->kv().get()));
@@ -227,7 +235,9 @@ TEST_F(MergeGuardTest, StepsDoNotLetOlderTablesOvertakeDeletions) {
 
 TEST_F(MergeGuardTest, AStepThatDoesNotFitFailsAndEndsNothing) {
   ASSERT_TRUE(Eventually([&] { return disk_->size - disk_->used() > 2 * kGuardReserveBytes; }));
-  const uint64_t before = disk_->used();
+  // The files of the merge that has failed are deleted one by one.
+  const uint64_t before = LiveBytes();
+  ASSERT_TRUE(Eventually([&] { return disk_->used() == before; }));
   disk_->size = before + 100'000;
   EXPECT_EQ(merges_->Defragment().code(), Code::kResourceExhausted);
   EXPECT_TRUE(Eventually([&] { return disk_->used() == before; }));

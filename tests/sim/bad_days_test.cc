@@ -25,7 +25,12 @@ TEST(SimBadDaysTest, FixedSeedsPassAndHaveEveryKindOfEvent) {
 
 // A member that is alone asks nobody, so only its steps show when it set its data aside.
 TEST(SimBadDaysTest, ALoneMemberCatchesUpFromItsBackup) {
-  EXPECT_GT(ExpectBadDayToPass(77).bad_days[static_cast<size_t>(Event::kSetAside)], 0u);
+  // Any change to the simulator changes what a seed does, so this searches.
+  for (uint64_t seed = 1; seed <= 2000; ++seed) {
+    if (MakePlan(seed, {.is_bad_day = true}).nodes != 1) continue;
+    if (ExpectBadDayToPass(seed).bad_days[static_cast<size_t>(Event::kSetAside)] > 0) return;
+  }
+  FAIL() << "no lone member has set its data aside";
 }
 
 TEST(SimBadDaysTest, FixedSeedsPassWithOldCopies) {

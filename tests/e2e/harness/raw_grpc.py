@@ -7,7 +7,7 @@ import threading
 
 from harness import production
 from harness.sanitizers import patient
-from harness.shared_tls import SharedTls
+from harness.transport.shared_tls import SharedTls
 
 DATA, HEADERS, RESET, SETTINGS, PING, WINDOW_UPDATE = 0, 1, 3, 4, 6, 8
 END_STREAM, END_HEADERS = 1, 4

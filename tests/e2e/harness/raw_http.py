@@ -5,7 +5,7 @@ import struct
 
 from harness.production import BROKEN_OFF
 from harness.sanitizers import patient
-from harness.sockets import unread_bytes
+from harness.transport.sockets import unread_bytes
 from harness.wait import wait_until
 
 

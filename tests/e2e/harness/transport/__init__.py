@@ -1,0 +1,1 @@
+"""What the hand-written clients need below HTTP."""
