@@ -100,7 +100,9 @@ class LoopNode {
     loop_->Start(event_loop_.get());
   }
 
-  ~LoopNode() {
+  ~LoopNode() { Stop(); }
+
+  void Stop() {
     lease_loop_->Stop();
     loop_->Stop();
     log_writer_->Stop();

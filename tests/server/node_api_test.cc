@@ -50,6 +50,7 @@ class NodeApiTest : public RaftLoopTest {
   ~NodeApiTest() override {
     lanes_.Stop();
     readers_.Stop();
+    node_.Stop();  // Its apply thread calls the watches of `api_`, which is destroyed first.
   }
 
   RaftLoopOptions WithTimeout(milliseconds timeout) {
@@ -269,6 +270,7 @@ class ReadThreadTest : public RaftLoopTest {
   ~ReadThreadTest() override {
     lanes_.Stop();
     readers_.Stop();
+    node_.Stop();  // Its apply thread calls the watches of `api_`, which is destroyed first.
   }
 
   // Reads "k", and says whether it was answered on the loop's thread.
