@@ -94,6 +94,7 @@ class WholeApiTest : public RaftLoopTest {
     lanes_.Stop();
     readers_.Stop();
     logins_->Stop();
+    node_.Stop();  // Its apply thread calls the watches of `api_`, which is destroyed first.
   }
 
   static AuthOptions CheapLogins() {
