@@ -212,6 +212,8 @@ def test_a_defragmentation_without_room_says_so_and_ends_nothing(on_volume):
     leave_little(5)  # less than what is in use of one such file
     assert "too full to defragment" in raftkvctl([node], "defrag", code=1)
     ballast.unlink()
+    # Lowering the alarm is a write. After the defragmentation's flush, it would add a memtable's block of 1 MiB.
+    wait_until(lambda: raftkvctl([node], "alarm", "list") == "", "the alarm has ended")
     raftkvctl([node], "defrag")
     assert node.status().dbSize < 28 * _MIB and last_group(node).kvs == kept.kvs
 
