@@ -39,6 +39,8 @@ class MemoryBudget {
     kTokens,
     // This is a reserve for streams of lease renewals, for when kClients has no room.
     kRenewals,
+    // This is on disk, but each merge needs a part of it in memory (store/engine/long_key_weight.h).
+    kLongKeys,
     kUses
   };
   // Says up to how many sixteenths of the room for kClients something is admitted. So new

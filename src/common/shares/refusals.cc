@@ -19,6 +19,8 @@ constexpr LimitText kLimitTexts[] = {
      "Revoke some, let keys share a lease, or give the member more memory."},
     {"user_memory", "the memory for users, roles and permissions",
      "Delete some, or give the member more memory."},
+    {"key_memory", "the memory for merging very long keys",
+     "Delete or compact such keys and defragment, or give the member more memory."},
     {"watch_memory", "the memory for watches",
      "Look for a client that never cancels its watches, or give the member more memory."},
     {"response_memory", "the size of a response",

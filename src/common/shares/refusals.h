@@ -17,6 +17,7 @@ enum class Limit : uint8_t {
   kClientMemory,
   kLeaseMemory,
   kUserMemory,
+  kKeyMemory,
   kWatchMemory,
   kResponseMemory,
   kConnections,

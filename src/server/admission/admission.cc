@@ -36,6 +36,17 @@ Status Admission::AdmitData() {
   return ErrNoSpace();
 }
 
+Status Admission::AdmitPuts(uint64_t key_weight, Holder holder) {
+  RAFTKV_RETURN_IF_ERROR(AdmitData());
+  if (key_weight == 0 || memory_->TryTake(MemoryBudget::kLongKeys, key_weight, MemoryBudget::kCall))
+    return Status::Ok();
+  refusals().Note(Limit::kKeyMemory, holder.client);
+  return {
+      Code::kResourceExhausted,
+      "raftkv: this member's memory limit has no room for more versions of keys that are longer "
+      "than 8 KiB; delete or compact some and defragment, or give it more memory"};
+}
+
 Status Admission::AdmitLeases(uint64_t leases, Holder holder) {
   if (leases == 0 || leases_.Take(holder.client, leases * kLeaseMemoryBytes)) return Status::Ok();
   return {Code::kResourceExhausted,
@@ -64,14 +75,19 @@ bool Admission::MustSpill(size_t response_bytes) const {
              Threshold(memory_->pool_bytes() / 4, 0);
 }
 
-bool Admission::MayKeep(size_t response_bytes, Holder holder) {
+std::shared_ptr<void> Admission::Keep(size_t response_bytes, Holder holder) {
+  const uint64_t kept = kept_bytes_->fetch_add(response_bytes);
+  std::shared_ptr<void> permit(kept_bytes_.get(), [count = kept_bytes_, response_bytes](void*) {
+    *count -= response_bytes;
+  });
+  const uint64_t waiting = std::max(kept, memory_->used(MemoryBudget::kConnections));
   if (response_bytes <= store::kWriteAnswerBytesMax / 16 ||
-      response_bytes + memory_->used(MemoryBudget::kConnections) <= memory_->pool_bytes() ||
+      response_bytes + waiting <= memory_->pool_bytes() ||
       response_bytes <= memory_->SpareBytes()) {
-    return true;
+    return permit;
   }
   refusals().Note(Limit::kResponseMemory, holder.client);
-  return false;
+  return nullptr;
 }
 
 }  // namespace raftkv::server

@@ -12,6 +12,7 @@
 
 #include <atomic>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -57,8 +58,9 @@ class Admission {
 
   // Refuses while a disk is full, or the data exceeds --quota-backend-bytes.
   Status AdmitData();
-  // These two count the growth at once. node/memory_keeper.h soon replaces the count by the size of the
-  // applied state.
+  // These count the growth at once. node/memory_keeper.h soon replaces the count by the size of the
+  // applied state. The first includes AdmitData, and takes the sum of the keys' store::WeightOfKey.
+  Status AdmitPuts(uint64_t key_weight, Holder holder);
   Status AdmitLeases(uint64_t leases, Holder holder);
   Status AdmitRights(uint64_t bytes, Holder holder);
   QuotaLedger& quotas() { return quotas_; }
@@ -71,7 +73,9 @@ class Admission {
   // if many responses wait for their clients already.
   bool MustSpill(size_t response_bytes) const;
   // On a full disk they stay in memory, where the next write's response must still find room.
-  bool MayKeep(size_t response_bytes, Holder holder);
+  // Returns null for a refusal. The response counts until the result is dropped, because it reaches
+  // its connection's buffers only after the next write may have been applied.
+  std::shared_ptr<void> Keep(size_t response_bytes, Holder holder);
 
  private:
   friend class CallPacer;
@@ -84,6 +88,9 @@ class Admission {
   const FindUser find_user_;
   QuotaLedger quotas_;
   LeaseRoom leases_{memory_};
+  // Shared with the responses, which may outlive this object.
+  const std::shared_ptr<std::atomic<uint64_t>> kept_bytes_ =
+      std::make_shared<std::atomic<uint64_t>>(0);
 
   std::atomic<uint64_t> stamp_without_limits_{0};  // of rules that are only quotas
   std::atomic<uint64_t> delayed_calls_{0};

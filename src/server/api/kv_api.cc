@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/etcd_errors.h"
+#include "store/engine/long_keys.h"
 #include "store/mvcc/delete_count.h"
 #include "store/validate.h"
 
@@ -20,15 +21,18 @@ bool HasMemberWithoutSlices(const store::KvStore& store) {
   });
 }
 
-// Returns whether any branch of the transaction puts something.
-bool Puts(const etcdserverpb::TxnRequest& txn) {
-  const auto puts = [](const auto& operations) {
-    for (const etcdserverpb::RequestOp& op : operations) {
-      if (op.has_request_put() || (op.has_request_txn() && Puts(op.request_txn()))) return true;
+// Returns the weight of the keys that a transaction may put, or nothing if it has no put.
+std::optional<uint64_t> WeightOfPuts(const etcdserverpb::TxnRequest& txn) {
+  std::optional<uint64_t> sum;
+  for (const auto* operations : {&txn.success(), &txn.failure()}) {
+    for (const etcdserverpb::RequestOp& op : *operations) {
+      std::optional<uint64_t> weight;
+      if (op.has_request_put()) weight = store::WeightOfKey(op.request_put().key().size());
+      if (op.has_request_txn()) weight = WeightOfPuts(op.request_txn());
+      if (weight) sum = sum.value_or(0) + *weight;
     }
-    return false;
-  };
-  return puts(txn.success()) || puts(txn.failure());
+  }
+  return sum;
 }
 
 }  // namespace
@@ -115,7 +119,9 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
 void KvApi::Put(etcdserverpb::PutRequest request, const RequestContext& context,
                 Done<Large<etcdserverpb::PutResponse>> done) {
   Status status = store::Validate(request);
-  if (status.ok()) status = path_->admission()->AdmitData();
+  if (status.ok())
+    status =
+        path_->admission()->AdmitPuts(store::WeightOfKey(request.key().size()), context.holder());
   if (!status.ok()) {
     done(std::move(status), {});
     return;
@@ -153,10 +159,9 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
     path_->Read(serializable, std::move(reading));
     return;
   }
-  if (Status status = Puts(request) ? path_->admission()->AdmitData() : Status::Ok();
-      !status.ok()) {
-    done(std::move(status), {});
-    return;
+  if (const std::optional<uint64_t> weight = WeightOfPuts(request)) {
+    if (Status room = path_->admission()->AdmitPuts(*weight, context.holder()); !room.ok())
+      return done(std::move(room), {});
   }
   WriteIfFew(store::CommandType::kTxn, std::move(request), context, std::move(done));
 }

@@ -6,6 +6,20 @@
 #include "store/validate.h"
 
 namespace raftkv::server {
+namespace {
+
+// Holds the permit of Admission::Keep until the last piece of a write's response has left.
+class KeptResponse final : public UnsentAnswer {
+ public:
+  explicit KeptResponse(std::shared_ptr<void> permit) : permit_(std::move(permit)) {}
+  void Release(size_t /*bytes*/) override {}
+  bool is_in_budget() const override { return false; }
+
+ private:
+  const std::shared_ptr<void> permit_;
+};
+
+}  // namespace
 
 RequestPath::RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
                          Admission* admission, RaftAccess* raft, const rpc::EventLoop* event_loop,
@@ -63,8 +77,10 @@ Status RequestPath::Spill(size_t response_bytes, Holder holder,
   bulk->keys = std::make_shared<store::EncodedKeys>();
   bulk->keys->SpillTo(lanes_->spill_space(), /*memory_max=*/0);
   move_keys(bulk->keys.get());
-  return admission_->MayKeep(bulk->keys->memory_bytes(), holder) ? Status::Ok()
-                                                                 : ErrAnswerTooLarge(revision);
+  std::shared_ptr<void> permit = admission_->Keep(bulk->keys->memory_bytes(), holder);
+  if (permit == nullptr) return ErrAnswerTooLarge(revision);
+  bulk->memory = std::make_shared<KeptResponse>(std::move(permit));
+  return Status::Ok();
 }
 
 Status RequestPath::CheckVoting() const {

@@ -13,12 +13,14 @@
 
 namespace raftkv::server {
 
-// Counts the memory of a scan's response until it is released, or this object is destroyed.
+// Counts the memory of a large response until it is released, or this object is destroyed.
 class UnsentAnswer {
  public:
   virtual ~UnsentAnswer() = default;
   // Says that so many more bytes have left. Thread-safe.
   virtual void Release(size_t bytes) = 0;
+  // Returns whether the memory budget has this count. Otherwise the connection counts the response.
+  virtual bool is_in_budget() const { return true; }
 };
 
 // Holds what a large response has beside the fields of its message. Both may be null.
@@ -59,7 +61,7 @@ class AnyResponse {
   google::protobuf::Message* fields() const { return fields_; }
   // Returns null if all keys are among the fields.
   const store::EncodedKeys* keys() const { return has_keys() ? bulk_.keys.get() : nullptr; }
-  bool is_counted() const { return bulk_.memory != nullptr; }
+  bool is_counted() const { return bulk_.memory != nullptr && bulk_.memory->is_in_budget(); }
   // Returns the encoded size. Don't change the fields afterwards.
   size_t Measure();
 

@@ -8,6 +8,7 @@
 #include "server/admission/lease_room.h"
 #include "server/process/memory_limit.h"
 #include "store/engine/merge_readahead.h"
+#include "store/engine/state_size.h"
 
 namespace raftkv::server {
 
@@ -33,6 +34,7 @@ void MemoryKeeper::Step(MemoryPlanner::Time now) {
     system_limit_bytes_ = MemoryLimitBytes();
   }
   CountState();
+  WeighLongKeys(now);
   // Purged pages cost a fault when they are used again, so purges are rare while memory is spare.
   const uint64_t spare = budget_->SpareBytes();
   const bool purges = spare == 0 || (spare < budget_->limit_bytes() / 8 && now >= next_purge_);
@@ -70,6 +72,19 @@ void MemoryKeeper::CountState() {
   budget_->Set(MemoryBudget::kLeases, state_->applied().leases * kLeaseMemoryBytes);
   budget_->Set(MemoryBudget::kTokens, tokens_->memory_bytes());
   tokens_->LimitMemory(budget_->LastingShare(MemoryBudget::kTokens));
+}
+
+// Most stores have no long keys, so the tables are looked at only once such a key has been admitted.
+void MemoryKeeper::WeighLongKeys(MemoryPlanner::Time now) {
+  const uint64_t counted = budget_->used(MemoryBudget::kLongKeys);
+  if (counted == 0 || now < next_weighing_ || is_weighing_.exchange(true)) return;
+  next_weighing_ = now + std::chrono::seconds(1);
+  resizer_.Post([this, counted] {
+    const uint64_t weight = store::MeasureState(engine_).long_key_weight;
+    // What was admitted meanwhile stays counted.
+    budget_->Add(MemoryBudget::kLongKeys, static_cast<int64_t>(weight - counted));
+    is_weighing_ = false;
+  });
 }
 
 void MemoryKeeper::ResizeCaches() {

@@ -2,6 +2,7 @@
 // counts the state that clients have made, and resizes the budget and the caches.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -34,6 +35,7 @@ class MemoryKeeper {
 
  private:
   void CountState();
+  void WeighLongKeys(MemoryPlanner::Time now);
   void CarryOut(const MemoryPlan& plan);
   void ResizeCaches();
 
@@ -48,10 +50,12 @@ class MemoryKeeper {
   uint64_t system_limit_bytes_;
   MemoryPlanner::Time next_reading_;
   MemoryPlanner::Time next_purge_;
+  MemoryPlanner::Time next_weighing_;
   std::weak_ptr<const store::AuthState> counted_users_;
   uint64_t users_bytes_ = 0;
   uint64_t last_lasting_bytes_ = 0;
   bool has_resized_ = false;
+  std::atomic<bool> is_weighing_{false};
   WorkerPool resizer_{1, "memtables"};
 };
 

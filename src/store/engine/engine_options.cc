@@ -9,6 +9,7 @@
 
 #include "store/engine/kv_prefix.h"
 #include "store/engine/long_key_blocks.h"
+#include "store/engine/long_key_weight.h"
 #include "store/engine/memtable.h"
 #include "store/engine/merge_readahead.h"
 #include "store/engine/table_cuts.h"
@@ -207,6 +208,7 @@ rocksdb::ColumnFamilyOptions KvFamilyOptions(const EngineOptions& options,
   }
   family.target_file_size_base = kKvFileMebibytes << 20;
   family.sst_partitioner_factory = std::make_shared<TableCuts>();
+  family.table_properties_collector_factories.push_back(std::make_shared<LongKeyWeigher>());
   // None where tables live for seconds, cheap on the way down, tight at the bottom where most of
   // the data rests. With dynamic levels the second one is that of every level below 0.
   family.compression_per_level = {rocksdb::kNoCompression, rocksdb::kLZ4Compression};

@@ -4,6 +4,8 @@
 
 #include <rocksdb/table_properties.h>
 
+#include "store/engine/long_key_weight.h"
+
 namespace raftkv::store {
 
 // RocksDB counts a memtable's Bloom filter too, which has its full size from the start.
@@ -50,6 +52,7 @@ StateSize MeasureState(Engine* engine) {
   for (const auto& [path, table] : tables) {
     size.entries += table->num_entries;
     size.deletions += table->num_deletions;
+    size.long_key_weight += LongKeyWeigher::WeightOf(*table);
   }
   return size;
 }

@@ -14,6 +14,7 @@ struct StateSize {
   uint64_t blob_garbage_bytes = 0;  // the part of them that is known not to be in use
   uint64_t entries = 0;             // RocksDB's records and deletion markers together
   uint64_t deletions = 0;           // the markers alone; each may hide a record that takes space
+  uint64_t long_key_weight = 0;     // of the tables (long_key_weight.h)
 
   uint64_t Bytes() const { return table_bytes + blob_bytes; }
   // Estimates what a defragmentation would leave. Takes deleted records to be of average size.

@@ -8,8 +8,10 @@ import random
 
 import pytest
 from bulk import insist, load_keys, nested_txn, put_op, send_txn
-from harness.client import Client, RpcFailed, op_range, prefix_end
+from harness.client import Client, RpcFailed, attempt, op_put, op_range, prefix_end
 from harness.lease import Leases
+from harness.tools import raftkvctl
+from harness.wait import wait_until
 from harness.watch import WatchStream
 from memory_limit import MARKS, RANDOM, assert_peak_below, at_once, limited_node
 
@@ -58,6 +60,39 @@ def test_long_keys_that_are_written_twice(make_cluster, key_bytes, count, shares
     node.client.invoke("Maintenance/Defragment", 120)
     restart_within_the_limit(node)
     assert node.client.prefix(b"k/", count_only=True).count == count
+    assert_peak_below(node)
+
+
+@pytest.mark.parametrize("key_bytes, keys, value_bytes", [
+    (1_000_000, 1, 1), (1_000_000, 1, 4000), (1_000_000, 600, 1), (100_000, 1, 1)])
+def test_more_long_keys_than_a_merge_could_hold_are_refused(make_cluster, key_bytes, keys, value_bytes):
+    node = limited_node(make_cluster).start().wait_ready()
+    node.client.timeout_s = 60
+
+    def put(number):
+        return insist(node.client.put, b"k/%03d" % (number % keys) + RANDOM[:key_bytes], RANDOM[:value_bytes])
+
+    def put_until_refused():
+        with pytest.raises(RpcFailed, match="no room for more versions of keys") as refusal:
+            for number in range(600_000_000 // key_bytes):
+                put(number)
+        assert refusal.value.code.name == "RESOURCE_EXHAUSTED"
+        return number
+
+    assert put_until_refused() * key_bytes > 50_000_000
+    with pytest.raises(RpcFailed, match="no room for more versions of keys"):
+        for _ in range(100):
+            node.client.txn(success=[op_put(b"k/" + RANDOM[:1_000_000], b"")])
+    assert node.metric('raftkv_refusals_total{limit="key_memory"}') == 2
+    node.client.put(b"short", b"v")
+    node.client.invoke("Maintenance/Defragment", 120)
+    restart_within_the_limit(node)
+    wait_until(lambda: not attempt(put, 0), "the stored keys count after the restart", poll_s=0.5)
+    for ten in range(60):  # One delete takes at most 100 MB of keys.
+        deletion = node.client.delete(b"k/%02d" % ten, prefix_end(b"k/%02d" % ten))
+    raftkvctl([node], "compact", deletion.header.revision)
+    node.client.invoke("Maintenance/Defragment", 120)
+    wait_until(lambda: attempt(put, 0), "long keys are taken again")
     assert_peak_below(node)
 
 
