@@ -38,6 +38,8 @@ Limit MemoryBudget::LimitOf(Use use) {
       return Limit::kLeaseMemory;
     case kUsers:
       return Limit::kUserMemory;
+    case kLongKeys:
+      return Limit::kKeyMemory;
     default:
       return Limit::kClientMemory;
   }

@@ -39,7 +39,7 @@ class MemoryBudget {
     kTokens,
     // This is a reserve for streams of lease renewals, for when kClients has no room.
     kRenewals,
-    // This is on disk, but each merge needs a part of it in memory (store/engine/long_key_weight.h).
+    // Stored keys that a merge must hold several times (store/engine/long_key_weight.h).
     kLongKeys,
     kUses
   };

@@ -20,7 +20,8 @@ constexpr LimitText kLimitTexts[] = {
     {"user_memory", "the memory for users, roles and permissions",
      "Delete some, or give the member more memory."},
     {"key_memory", "the memory for merging very long keys",
-     "Delete or compact such keys and defragment, or give the member more memory."},
+     "Delete those that you don't need, compact and then defragment. Or give the member more "
+     "memory."},
     {"watch_memory", "the memory for watches",
      "Look for a client that never cancels its watches, or give the member more memory."},
     {"response_memory", "the size of a response",

@@ -41,10 +41,10 @@ Status Admission::AdmitPuts(uint64_t key_weight, Holder holder) {
   if (key_weight == 0 || memory_->TryTake(MemoryBudget::kLongKeys, key_weight, MemoryBudget::kCall))
     return Status::Ok();
   refusals().Note(Limit::kKeyMemory, holder.client);
-  return {
-      Code::kResourceExhausted,
-      "raftkv: this member's memory limit has no room for more versions of keys that are longer "
-      "than 8 KiB; delete or compact some and defragment, or give it more memory"};
+  return {Code::kResourceExhausted,
+          "raftkv: this member's memory limit has no room for more versions of keys of 8 KiB or "
+          "more; delete those that you don't need, compact and then defragment, or give it more "
+          "memory"};
 }
 
 Status Admission::AdmitLeases(uint64_t leases, Holder holder) {

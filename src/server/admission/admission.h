@@ -58,9 +58,10 @@ class Admission {
 
   // Refuses while a disk is full, or the data exceeds --quota-backend-bytes.
   Status AdmitData();
-  // These count the growth at once. node/memory_keeper.h soon replaces the count by the size of the
-  // applied state. The first includes AdmitData, and takes the sum of the keys' store::WeightOfKey.
+  // Does the same, and refuses more long keys than a merge could hold (store::WeightOfKey).
   Status AdmitPuts(uint64_t key_weight, Holder holder);
+  // These two count the growth at once. node/memory_keeper.h soon replaces the count by the size of the
+  // applied state.
   Status AdmitLeases(uint64_t leases, Holder holder);
   Status AdmitRights(uint64_t bytes, Holder holder);
   QuotaLedger& quotas() { return quotas_; }

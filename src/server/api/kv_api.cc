@@ -116,12 +116,18 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
   path_->Read(shared->serializable(), std::move(reading));
 }
 
+Status KvApi::AdmitPuts(uint64_t key_weight, const RequestContext& context) const {
+  Status room = path_->admission()->AdmitPuts(key_weight, context.holder());
+  if (room.ok() || !context.session.present()) return room;
+  // A retry adds nothing, and its first attempt may have taken the last room.
+  RAFTKV_ASSIGN_OR_RETURN(const bool is_repeated, store_->IsRepeated(context.session));
+  return is_repeated ? Status::Ok() : room;
+}
+
 void KvApi::Put(etcdserverpb::PutRequest request, const RequestContext& context,
                 Done<Large<etcdserverpb::PutResponse>> done) {
   Status status = store::Validate(request);
-  if (status.ok())
-    status =
-        path_->admission()->AdmitPuts(store::WeightOfKey(request.key().size()), context.holder());
+  if (status.ok()) status = AdmitPuts(store::WeightOfKey(request.key().size()), context);
   if (!status.ok()) {
     done(std::move(status), {});
     return;
@@ -160,8 +166,7 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
     return;
   }
   if (const std::optional<uint64_t> weight = WeightOfPuts(request)) {
-    if (Status room = path_->admission()->AdmitPuts(*weight, context.holder()); !room.ok())
-      return done(std::move(room), {});
+    if (Status room = AdmitPuts(*weight, context); !room.ok()) return done(std::move(room), {});
   }
   WriteIfFew(store::CommandType::kTxn, std::move(request), context, std::move(done));
 }

@@ -41,6 +41,7 @@ class KvApi {
                Done<etcdserverpb::CompactionResponse> done);
 
  private:
+  Status AdmitPuts(uint64_t key_weight, const RequestContext& context) const;
   // Proposes a change of the data, unless a member is known to be corrupt, or a quota has no room.
   template <typename Request, typename Response>
   void Write(store::CommandType type, const Request& request, const RequestContext& context,

@@ -74,15 +74,20 @@ void MemoryKeeper::CountState() {
   tokens_->LimitMemory(budget_->LastingShare(MemoryBudget::kTokens));
 }
 
-// Most stores have no long keys, so the tables are looked at only once such a key has been admitted.
+// This looks at every table, so it is rare unless clients put long keys at this member.
 void MemoryKeeper::WeighLongKeys(MemoryPlanner::Time now) {
+  if (is_weighing_) return;
   const uint64_t counted = budget_->used(MemoryBudget::kLongKeys);
-  if (counted == 0 || now < next_weighing_ || is_weighing_.exchange(true)) return;
-  next_weighing_ = now + std::chrono::seconds(1);
+  const uint64_t refusals = budget_->refusals().count(Limit::kKeyMemory);
+  const bool is_asked = counted != long_key_weight_ || refusals != key_refusals_;
+  if (weighed_at_ && now < *weighed_at_ + std::chrono::seconds(is_asked ? 1 : 60)) return;
+  weighed_at_ = now;
+  key_refusals_ = refusals;
+  is_weighing_ = true;
   resizer_.Post([this, counted] {
-    const uint64_t weight = store::MeasureState(engine_).long_key_weight;
+    long_key_weight_ = store::MeasureState(engine_).long_key_weight;
     // What was admitted meanwhile stays counted.
-    budget_->Add(MemoryBudget::kLongKeys, static_cast<int64_t>(weight - counted));
+    budget_->Add(MemoryBudget::kLongKeys, static_cast<int64_t>(long_key_weight_ - counted));
     is_weighing_ = false;
   });
 }

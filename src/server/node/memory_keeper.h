@@ -50,11 +50,13 @@ class MemoryKeeper {
   uint64_t system_limit_bytes_;
   MemoryPlanner::Time next_reading_;
   MemoryPlanner::Time next_purge_;
-  MemoryPlanner::Time next_weighing_;
   std::weak_ptr<const store::AuthState> counted_users_;
   uint64_t users_bytes_ = 0;
   uint64_t last_lasting_bytes_ = 0;
   bool has_resized_ = false;
+  std::optional<MemoryPlanner::Time> weighed_at_;
+  uint64_t key_refusals_ = 0;     // up to then
+  uint64_t long_key_weight_ = 0;  // belongs to `resizer_` while `is_weighing_`
   std::atomic<bool> is_weighing_{false};
   WorkerPool resizer_{1, "memtables"};
 };

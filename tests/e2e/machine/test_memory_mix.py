@@ -69,22 +69,25 @@ def test_more_long_keys_than_a_merge_could_hold_are_refused(make_cluster, key_by
     node = limited_node(make_cluster).start().wait_ready()
     node.client.timeout_s = 60
 
-    def put(number):
-        return insist(node.client.put, b"k/%03d" % (number % keys) + RANDOM[:key_bytes], RANDOM[:value_bytes])
+    def put(number, session=None):
+        key = b"k/%03d" % (number % keys) + RANDOM[:key_bytes]
+        return insist(node.client.put, key, RANDOM[:value_bytes], session=session)
 
     def put_until_refused():
         with pytest.raises(RpcFailed, match="no room for more versions of keys") as refusal:
             for number in range(600_000_000 // key_bytes):
-                put(number)
+                put(number, ("writer", number + 1))
         assert refusal.value.code.name == "RESOURCE_EXHAUSTED"
         return number
 
-    assert put_until_refused() * key_bytes > 50_000_000
+    taken = put_until_refused()
+    assert taken * key_bytes > 50_000_000
     with pytest.raises(RpcFailed, match="no room for more versions of keys"):
         for _ in range(100):
             node.client.txn(success=[op_put(b"k/" + RANDOM[:1_000_000], b"")])
     assert node.metric('raftkv_refusals_total{limit="key_memory"}') == 2
-    node.client.put(b"short", b"v")
+    later = node.client.put(b"short", b"v").header.revision
+    assert put(taken - 1, ("writer", taken)).header.revision < later  # A retry gets its first response.
     node.client.invoke("Maintenance/Defragment", 120)
     restart_within_the_limit(node)
     wait_until(lambda: not attempt(put, 0), "the stored keys count after the restart", poll_s=0.5)

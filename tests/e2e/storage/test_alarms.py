@@ -125,11 +125,13 @@ def test_quota_backend_bytes_raises_the_alarm_until_the_data_has_shrunk(make_clu
     cluster = make_cluster(3, quota_backend_bytes="32MiB").start()
     node = cluster.follower()
     assert node.client.invoke("Maintenance/Status").dbSizeQuota == 32 << 20
+    first = node.client.put(b"first", b"v", session=("writer", 1))
     with pytest.raises(RpcFailed, match="RESOURCE_EXHAUSTED: etcdserver: mvcc: database space exceeded"):
         for written in range(400):
             node.client.put(b"k%d" % written, os.urandom(500_000), timeout_s=30)
     assert 25_000_000 < written * 500_000 < 50_000_000
     assert "NOSPACE" in raftkvctl([node], "alarm", "list")
+    assert node.client.put(b"first", b"v", session=("writer", 1)).header.revision == first.header.revision
     assert "its --quota-backend-bytes is 34 MB" in run_raftkvctl([node], "doctor").stdout.decode()
 
     node.client.compact(node.client.delete(b"k", b"l").header.revision, physical=True, timeout_s=60)
