@@ -18,7 +18,7 @@ raftkv_test(server_auth_test
 raftkv_test(admission_test
   SOURCES admission/admission_test.cc admission/cache_fitter_test.cc admission/call_memory_test.cc
           memory_limit_test.cc quotas/quota_state_test.cc activity/client_rates_test.cc net/connection_shares_test.cc
-  DEPENDS raftkv_server wal_testing)
+  DEPENDS raftkv_server raftkv_store_harness wal_testing)
 raftkv_test(health_test
   SOURCES health/health_judge_test.cc health/work_judge_test.cc health/work_meter_test.cc
           health/leader_preference_test.cc replica/site_rules_test.cc replica/term_times_test.cc
