@@ -40,9 +40,15 @@ StatusOr<raftkvpb::SpaceResponse> MeasureSpace(const store::KvStore& store,
     response.mutable_header()->set_revision(bounds.revision);
     response.set_compact_revision(bounds.compact_revision);
     std::string key;
+    int64_t newer = 0;  // the revision of the version before this one; a key's newest comes first
     const auto add = [&](const store::KeyVersion& version) {
-      const bool is_live = version.key != key && !version.tombstone;
+      const bool is_newest = version.key != key;
       key = version.key;
+      // Compacted versions are removed in the background. The answer must not show how far that is.
+      const bool is_replaced = !is_newest && newer <= bounds.compact_revision;
+      newer = version.mod.main;
+      if (is_replaced || (version.tombstone && newer < bounds.compact_revision)) return true;
+      const bool is_live = is_newest && !version.tombstone;
       Usage usage{.keys = is_live, .writes = version.mod.main > bounds.compact_revision};
       (is_live ? usage.live_bytes : usage.history_bytes) = key.size() + version.value_bytes();
       tree.Add(version.key.substr(0, kSpaceKeyBytesMax), usage);

@@ -11,6 +11,7 @@ from harness import auth, gateway
 from harness.client import error_of, op_put, op_range, rpc
 from harness.dump import dumped, run_dump
 from harness.lease import Leases, claim
+from harness.messages import message
 from harness.slow_disk import SlowDisk
 from harness.tools import asked, raftkvctl, run_raftkvctl, wait_for_event
 from harness.wait import wait_until
@@ -109,6 +110,17 @@ def test_usage_of_an_aged_store_agrees_with_the_dump_tool(single):
     single.stop()
     [stored] = dumped("usage", single.data_dir, "--prefix=/r/")["usage"]
     assert live == {name: stored[name] for name in live}
+
+
+def test_usage_leaves_out_compacted_versions_before_they_are_removed(single):
+    for _ in range(300):
+        single.client.txn(success=[op_put(b"k/%d" % n, b"v") for n in range(128)])
+    single.client.delete(b"k/1", b"k/2")
+    revision = single.client.put(b"k/0", b"w").header.revision
+    single.client.compact(revision)
+    # raftkvctl would start only after the removal has ended.
+    found = message("raftkvpb.SpaceResponse").FromString(single.client.raw("/raftkvpb.Activity/Space", b"")).all
+    assert (found.keys, found.history_bytes) == (128 - 39, 0)
 
 
 def test_locks_show_the_holder_since_its_turn_and_those_who_wait(single):
