@@ -4,7 +4,7 @@ import functools
 from collections.abc import Callable
 from typing import NamedTuple
 
-from compare.calls import INVALID_ARGUMENT, OK, ROOT, UNKNOWN, Answer, Call, Fields
+from compare.calls import OK, ROOT, UNKNOWN, Answer, Call, Fields
 from compare.partial_calls import without
 from compare.setups import Version
 from compare.ties import forget_order_of_ties
@@ -89,11 +89,6 @@ def _code_of_no_rights(_: Call, answer: Answer) -> None:
         answer.code, answer.text = UNKNOWN, reason
 
 
-def _no_password(_: Call, answer: Answer) -> None:
-    if answer.text == "auth: authentication failed, password was given for no password user":
-        answer.code, answer.text = INVALID_ARGUMENT, "etcdserver: authentication failed, invalid user ID or password"
-
-
 def _open_ended_watch(sent: Call, answer: Answer) -> None:
     if sent.user != ROOT and any(each.get("create_request", {}).get("range_end") == b"\0" for each in sent.requests):
         answer.messages = []
@@ -131,6 +126,7 @@ ORDER_OF_WRITES = Difference("etcd may apply them in any order")
 SECOND_CLAIM = Difference("writes that key again")
 PROCLAIM_WITHOUT_LEASE = Difference("`Proclaim` without a lease keeps the leader's lease")
 SECOND_GRANT = Difference("etcd can keep both")
+NO_PASSWORD = Difference("a user who has no password", ("Auth/UserAdd",))
 REVERSED_RANGE = Difference(
     "A range that ends before it begins", ("KV/",),
     is_not_sent=lambda sent, ours: sent.user != ROOT and ours.code != OK and _has_reversed_range(sent.fields))
@@ -138,7 +134,7 @@ NO_RANGE_STREAM = Difference("It has no RangeStream, so it gets a Range, which r
                              (3, 7), is_not_sent=_refused("RangeStream does not support"))
 
 DIFFERENCES = (
-    ORDER_OF_WRITES, SECOND_CLAIM, SECOND_GRANT, PROCLAIM_WITHOUT_LEASE, REVERSED_RANGE, NO_RANGE_STREAM,
+    ORDER_OF_WRITES, SECOND_CLAIM, SECOND_GRANT, PROCLAIM_WITHOUT_LEASE, NO_PASSWORD, REVERSED_RANGE, NO_RANGE_STREAM,
 
     # What is missing or added.
     Difference("lacks the v2 API and `Maintenance.Downgrade`", ("Maintenance/Downgrade",), is_not_sent=_always),
@@ -190,7 +186,6 @@ DIFFERENCES = (
                reduce=_code_of_no_rights),
     Difference("ends `Observe` without an error", ("Election/Observe",), is_not_sent=_refused(*_NO_RIGHTS)),
     Difference("`RoleGet` sorts permissions", ("Auth/RoleGet",), reduce=_sort_permissions),
-    Difference("a user who has no password", ("Auth/Authenticate",), reduce=_no_password),
     Difference("A watch of all keys from some key on", ("Watch/",), reduce=_open_ended_watch),
 
     # Bugs and gaps of old versions.
@@ -223,6 +218,8 @@ def translated(etcd: Version, sent: Call) -> Call:
         sent = sent._replace(method="KV/Range")
     if sent.user != ROOT and REVERSED_RANGE in _for(etcd, sent.method) and _has_reversed_range(sent.fields):
         sent = sent._replace(user=ROOT)
+    if NO_PASSWORD in _for(etcd, sent.method) and sent.fields["options"].get("no_password"):
+        sent = sent._replace(requests=(sent.fields | {"options": {}, "password": "no sequence knows it"},))
     return sent
 
 
