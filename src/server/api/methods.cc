@@ -39,7 +39,7 @@ void ServerCall::AwaitTurn(TaskLoop* loop, std::function<void()> serve) {
 }
 
 void ServerCall::Finish(const Status& status, AnyResponse response) {
-  if (status.ok()) {
+  if (status.ok() || !timer.is_started()) {
     context.EndWrite();
   } else {
     context.EndFailedWrite(timer.start());

@@ -36,6 +36,7 @@ class CallTimer {
  public:
   // Starts timing a call, and counts it in `counts`, which must outlive the call.
   void Start(MethodCounts* counts);
+  bool is_started() const { return counts_ != nullptr; }
   std::chrono::steady_clock::time_point start() const { return start_; }
   // Returns the present time, if it was started.
   std::chrono::steady_clock::time_point End(const Status& status) const;

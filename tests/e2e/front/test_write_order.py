@@ -121,6 +121,15 @@ def test_a_put_does_not_overtake_the_delete_of_its_range(single):
     assert values_since(single, b"k", start) == [each for value in numbers() for each in (None, value)]
 
 
+def test_a_write_with_a_bad_session_does_not_fail_those_behind_it(single):
+    with Pipeline(single) as pipeline:
+        for value in numbers():
+            pipeline.grpc("DeleteRange", rpc.DeleteRangeRequest(key=b"a", range_end=b"z"))
+            pipeline.grpc("Put", rpc.PutRequest(key=b"k"), [("raftkv-client", "without a sequence")])
+            pipeline.put("grpc", b"k", value)
+        assert pipeline.outcomes() == [True, False, True] * WRITES
+
+
 def test_writes_keep_their_order_under_a_full_quota(single):
     start = single.client.put(b"q/k", b"first").header.revision
     raftkvctl([single], "quota", "set", "q/", "--keys=1")
