@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sched.h>
+#include <sys/resource.h>
 #include <sys/types.h>
 #include <unistd.h>
 
@@ -98,12 +99,16 @@ uint64_t HeldMemoryBytes() {
   // It stays open, because the answer is needed most when descriptors may have run out too.
   static const int file = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
   std::array<char, 128> text{};
-  if (pread(file, text.data(), text.size() - 1, 0) <= 0) return UINT64_MAX;
   uint64_t mapped = 0;
   uint64_t resident = 0;
   uint64_t of_files = 0;
-  if (!(std::istringstream(text.data()) >> mapped >> resident >> of_files)) return UINT64_MAX;
-  return (resident - of_files) * static_cast<uint64_t>(getpagesize());
+  if (pread(file, text.data(), text.size() - 1, 0) > 0 &&
+      std::istringstream(text.data()) >> mapped >> resident >> of_files) {
+    return (resident - of_files) * static_cast<uint64_t>(getpagesize());
+  }
+  rusage usage{};
+  getrusage(RUSAGE_SELF, &usage);
+  return static_cast<uint64_t>(usage.ru_maxrss) << 10;
 }
 
 void ReturnFreeMemorySoon(uint64_t limit_bytes) {

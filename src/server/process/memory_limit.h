@@ -16,7 +16,8 @@ std::optional<size_t> ProcessorQuota(const std::filesystem::path& root = "/");
 // Returns that, or the number that the process may run on if it is lower.
 size_t UsableProcessors();
 
-// Returns the memory of the process that the kernel can't take back, or UINT64_MAX if that is unknown.
+// Returns the memory of the process that the kernel can't take back. In a root without /proc, it
+// returns the most that the process has ever held.
 uint64_t HeldMemoryBytes();
 
 // Keeps the allocator from holding on to more free pages than a small limit allows.

@@ -17,17 +17,21 @@ pytestmark = MARKS
 VALUES = 160
 
 
-def imitate_machine(node, folder, memory_bytes):
-    """Lets the node see `folder` as its control group, in a mount namespace of its own."""
-    (folder / "meminfo").write_text(f"MemTotal: {memory_bytes >> 10} kB\n")
-    (folder / "memory").symlink_to(".")  # for cgroup v1
-    wrapper = ["unshare", "--map-root-user", "--mount", "sh", "-c",
-               'mount --bind "$0" /sys/fs/cgroup && mount --bind "$0/meminfo" /proc/meminfo && '
-               'exec setpriv --pdeathsig KILL "$@"', folder]
+def use_mounts(node, mounts, folder):
+    """Gives the node a mount namespace of its own. `mounts` is a shell command, in which $0 is `folder`."""
+    wrapper = ["unshare", "--map-root-user", "--mount", "sh", "-c", mounts + ' && exec setpriv --pdeathsig KILL "$@"',
+               folder]
     if subprocess.run([*wrapper, "true"], capture_output=True).returncode != 0:
         pytest.skip("needs user namespaces")
     command = node.command
     node.command = lambda **flags: wrapper + command(**{"memory_limit_bytes": None, **flags})
+
+
+def imitate_machine(node, folder, memory_bytes):
+    """Lets the node see `folder` as its control group."""
+    (folder / "meminfo").write_text(f"MemTotal: {memory_bytes >> 10} kB\n")
+    (folder / "memory").symlink_to(".")  # for cgroup v1
+    use_mounts(node, 'mount --bind "$0" /sys/fs/cgroup && mount --bind "$0/meminfo" /proc/meminfo', folder)
 
 
 def put_some(node, count):
@@ -137,3 +141,10 @@ def test_a_long_log_with_a_cut_off_write_starts_under_a_small_limit(make_cluster
     assert_peak_below(node, limit)
     raftkvctl([node], "snapshot", "save", tmp_path / "snapshot", timeout_s=120)
     assert_peak_below(node, limit)
+
+
+def test_a_node_without_proc_does_not_take_its_memory_for_full(make_cluster, tmp_path):
+    node = make_cluster(1).nodes[0]
+    use_mounts(node, 'mount --bind "$0" /proc', tmp_path)
+    node.start().wait_ready().client.put(b"k", RANDOM)
+    assert node.http_get("/v1/kv/k") == (200, RANDOM)
