@@ -47,8 +47,8 @@ struct Connection::Callbacks {
     Connection* const connection = Of(self);
     connection->header_bytes_ = 0;
     if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
-    const bool is_full = connection->received_bytes_ + connection->unsent_bytes_ >
-                         connection->options_.buffered_bytes_max;
+    const bool is_full =
+        connection->IsFullWith(connection->received_bytes_ + connection->unsent_bytes_);
     Stream* const stream = is_full ? nullptr : connection->options_.accept();
     if (stream == nullptr) {
       return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,

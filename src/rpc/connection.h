@@ -180,7 +180,8 @@ class Connection {
     std::function<void()> wants_to_send;
     // Says whether the process can spare so much more memory for a large message. May be null.
     std::function<bool(size_t bytes)> has_room_for;
-    Traffic* traffic = nullptr;  // may be null
+    std::function<void()> on_full;  // hears of each refusal for `buffered_bytes_max`; may be null
+    Traffic* traffic = nullptr;     // may be null
   };
 
   Connection(std::unique_ptr<ByteStream> bytes, Options options);
@@ -230,6 +231,12 @@ class Connection {
   struct Callbacks;
   static constexpr uint32_t kFrameMax = 256 << 10;  // the largest DATA frame
 
+  // Returns whether a call must be refused because the connection would hold `bytes`.
+  bool IsFullWith(size_t bytes) const {
+    if (bytes <= options_.buffered_bytes_max) return false;
+    if (options_.on_full) options_.on_full();
+    return true;
+  }
   void Add(Stream* stream, int32_t id);
   void Close(Stream* stream);
   void WantToSend();

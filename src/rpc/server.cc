@@ -38,6 +38,11 @@ class Server::Client final : public EventLoop::Socket {
                      .accept = [this] { return Accept(); },
                      .wants_to_send = [this] { FlushSoon(); },
                      .has_room_for = [this](size_t bytes) { return HasRoomFor(bytes); },
+                     .on_full =
+                         [this] {
+                           server_->group_->memory->CountRefusal(MemoryBudget::kConnections,
+                                                                 holder());
+                         },
                      .traffic = &server->traffic_}) {
     NoticeSilence(socket_, kClientSilenceMax);
     begin_timer_ = server_->loop_->SetTimer(EventLoop::Clock::now() + kBeginMax, [this] {

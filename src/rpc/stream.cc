@@ -38,7 +38,7 @@ void Stream::BeginCall() {
 void Stream::Read(std::string_view data) {
   if (is_plain_) {
     if (is_finished()) return;
-    if (connection_->received_bytes_ <= connection_->options_.buffered_bytes_max &&
+    if (!connection_->IsFullWith(connection_->received_bytes_) &&
         (kept_bytes_ <= MemoryBudget::kSmallBytes || connection_->HasRoomFor(data.size()))) {
       return OnMessage(std::string(data));
     }
@@ -65,8 +65,7 @@ void Stream::Read(std::string_view data) {
       }
     }
     // The message itself does not count here, so that one of any allowed size can arrive.
-    if (connection_->received_bytes_ - arriving_.size() >
-        connection_->options_.buffered_bytes_max) {
+    if (connection_->IsFullWith(connection_->received_bytes_ - arriving_.size())) {
       Refuse(kResourceExhaustedCode, "the messages on this connection take too much memory");
       return;
     }

@@ -193,6 +193,7 @@ TEST_F(ConnectionTest, AClientThatReadsNothingGetsNoMoreCalls) {
   pipe.Run();
   EXPECT_TRUE(refused.is_closed);
   EXPECT_EQ(refused.fields["grpc-status"], "");
+  EXPECT_EQ(pipe.refusals, 1u);
   slow.HoldMessages(false);
   pipe.Run();
   EXPECT_EQ(slow.messages.size(), 300u);

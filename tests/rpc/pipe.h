@@ -62,6 +62,7 @@ class Pipe {
     at_server.message_bytes_max = message_bytes_max;
     at_server.header_bytes_max = 20'000;
     at_server.buffered_bytes_max = 20 << 20;
+    at_server.on_full = [this] { ++refusals; };
     server = std::make_unique<Connection>(
         std::make_unique<PipeEnd>(&to_server_, &to_client_, &rng_), std::move(at_server));
     Connection::Options at_client;
@@ -83,6 +84,7 @@ class Pipe {
   }
 
   std::unique_ptr<Connection> client;  // null: it is over
+  size_t refusals = 0;                 // because the server's connection was full
   std::unique_ptr<Connection> server;
 
  private:
