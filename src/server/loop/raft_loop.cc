@@ -106,34 +106,49 @@ void RaftLoop::Pass(ReplicaRead&& read) {
 }
 
 void RaftLoop::Pass(ReplayWaiter&& waiter) {
-  Mail mail(std::move(waiter));
-  if (!Post(std::move(mail))) std::get<ReplayWaiter>(mail).read.ready(ErrStopped());
+  if (!Post([this, waiter] { replica_.AwaitStart(waiter.read, waiter.requires_leader); }))
+    waiter.read.ready(ErrStopped());
 }
 
 void RaftLoop::ChangeMembers(ConfigChange change, ConfigDone done) {
-  Mail mail(
-      MembersRequest{std::move(change), std::move(done), Clock::now() + options_.request_timeout});
-  if (!Post(std::move(mail))) std::get<MembersRequest>(mail).done(ErrStopped());
+  const Clock::time_point deadline = Clock::now() + options_.request_timeout;
+  if (!Post([=, this] { replica_.ChangeMembers(change, done, deadline); })) done(ErrStopped());
 }
 
 void RaftLoop::TransferLeadership(NodeId target, std::function<void(Status)> done,
                                   bool outranks_preference) {
-  Mail mail(LeadershipTransfer{target, std::move(done), Clock::now() + options_.transfer_timeout,
-                               outranks_preference});
-  if (!Post(std::move(mail))) std::get<LeadershipTransfer>(mail).done(ErrStopped());
+  const LeadershipTransfer transfer{target, std::move(done),
+                                    Clock::now() + options_.transfer_timeout, outranks_preference};
+  if (!Post([this, transfer] { replica_.TransferLeadership(transfer); }))
+    transfer.done(ErrStopped());
 }
 
-void RaftLoop::CutLog(Index index) { Post(Cut{index}); }
+void RaftLoop::FollowPreferenceAgain() {
+  Post([this] { replica_.FollowPreferenceAgain(); });
+}
 
-void RaftLoop::SetHold(raft::Hold hold, Index needed) { Post(HoldRequest{hold, needed}); }
+void RaftLoop::CutLog(Index index) {
+  Post([this, index] { replica_.CutLog(index); });
+}
+
+void RaftLoop::SetHold(raft::Hold hold, Index needed) {
+  Post([=, this] { replica_.SetHold(hold, needed); });
+}
 
 void RaftLoop::OnSnapshotReady(NodeId from, Term term, raft::SnapshotMeta snapshot,
                                std::function<void(bool taken)> done) {
-  Mail mail(SnapshotReady{from, term, std::move(snapshot), std::move(done)});
-  if (!Post(std::move(mail))) std::get<SnapshotReady>(mail).done(false);
+  if (!Post([=, this] { done(replica_.OnSnapshotReady(from, term, snapshot)); })) done(false);
 }
 
-void RaftLoop::OnSnapshotSent(NodeId to, Index last) { Post(SnapshotSent{to, last}); }
+void RaftLoop::OnSnapshotSent(NodeId to, Index last) {
+  Post([=, this] { replica_.OnSnapshotSent(to, last); });
+}
+
+void RaftLoop::OnStreamEnded(NodeId from) {
+  Post([this, from] {
+    if (replica_.OnStreamEnded(from)) probe_.Begin(from, transport_->AddressesOf(from));
+  });
+}
 
 void RaftLoop::OnPeerBatch(NodeId from, peer::v1::FrameBatch&& batch) {
   if (peer_batches_.load(std::memory_order_relaxed) >= kPeerBatchesMax) {
@@ -198,32 +213,12 @@ void RaftLoop::Handle(Mail&& mail) {
     replica_.Read(std::move(*read));
   } else if (auto* input = std::get_if<PeerInput>(&mail)) {
     HandlePeer(std::move(*input));
-  } else if (auto* ended = std::get_if<StreamEnded>(&mail)) {
-    if (replica_.OnStreamEnded(ended->from)) {
-      probe_.Begin(ended->from, transport_->AddressesOf(ended->from));
-    }
-  } else if (auto* gone = std::get_if<PeerGone>(&mail)) {
-    replica_.OnPeerGone(gone->peer);
   } else if (auto* appended = std::get_if<Appended>(&mail)) {
     replica_.OnAppended(appended->seq);
   } else if (auto* applied = std::get_if<Applied>(&mail)) {
     replica_.OnApplied(applied->index, Clock::now());
-  } else if (auto* transfer = std::get_if<LeadershipTransfer>(&mail)) {
-    replica_.TransferLeadership(std::move(*transfer));
-  } else if (auto* members = std::get_if<MembersRequest>(&mail)) {
-    replica_.ChangeMembers(std::move(members->change), std::move(members->done), members->deadline);
-  } else if (auto* cut = std::get_if<Cut>(&mail)) {
-    replica_.CutLog(cut->index);
-  } else if (std::holds_alternative<PreferenceStated>(mail)) {
-    replica_.FollowPreferenceAgain();
-  } else if (auto* hold = std::get_if<HoldRequest>(&mail)) {
-    replica_.SetHold(hold->hold, hold->needed);
-  } else if (auto* ready = std::get_if<SnapshotReady>(&mail)) {
-    ready->done(replica_.OnSnapshotReady(ready->from, ready->term, std::move(ready->snapshot)));
-  } else if (auto* sent = std::get_if<SnapshotSent>(&mail)) {
-    replica_.OnSnapshotSent(sent->to, sent->last);
-  } else if (auto* waiter = std::get_if<ReplayWaiter>(&mail)) {
-    replica_.AwaitStart(std::move(waiter->read), waiter->requires_leader);
+  } else {
+    std::get<Task>(mail)();
   }
 }
 

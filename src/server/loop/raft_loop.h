@@ -93,7 +93,7 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
   // should.
   void TransferLeadership(NodeId target, std::function<void(Status)> done,
                           bool outranks_preference = true);
-  void FollowPreferenceAgain() { Post(PreferenceStated{}); }  // as in Replica
+  void FollowPreferenceAgain();  // as in Replica
 
   // Changes the membership. `change` runs on the raft thread and computes the new configuration
   // from the current one. `done` is called there too: with the new configuration once it is
@@ -114,7 +114,7 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
 
   // Pass input from the peer service, the log writer and the apply loop to the raft thread.
   void OnPeerBatch(NodeId from, peer::v1::FrameBatch&& batch);
-  void OnStreamEnded(NodeId from) { Post(StreamEnded{from}); }
+  void OnStreamEnded(NodeId from);
   void OnAppended(raft::AppendSeq seq);
   void OnApplied(Index index);
 
@@ -153,44 +153,15 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
     NodeId from;
     peer::v1::FrameBatch batch;
   };
-  struct StreamEnded {
-    NodeId from;
-  };
-  struct PeerGone {
-    NodeId peer;
-  };
   struct Appended {
     raft::AppendSeq seq;
   };
   struct Applied {
     Index index;
   };
-  struct MembersRequest {
-    ConfigChange change;
-    ConfigDone done;
-    Clock::time_point deadline;
-  };
-  struct HoldRequest {
-    raft::Hold hold;
-    Index needed;
-  };
-  struct PreferenceStated {};
-  struct Cut {
-    Index index;
-  };
-  struct SnapshotReady {
-    NodeId from;
-    Term term;
-    raft::SnapshotMeta snapshot;
-    std::function<void(bool)> done;
-  };
-  struct SnapshotSent {
-    NodeId to;
-    Index last;
-  };
-  using Mail = std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied,
-                            LeadershipTransfer, MembersRequest, Cut, HoldRequest, SnapshotReady,
-                            SnapshotSent, ReplayWaiter, StreamEnded, PeerGone, PreferenceStated>;
+  // What is frequent has a type of its own, which saves an allocation.
+  using Task = std::function<void()>;
+  using Mail = std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied, Task>;
 
   // Queues `mail` for the raft thread. Returns false and leaves `mail` untouched if the loop has
   // stopped. Thread-safe.
@@ -265,7 +236,7 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
   Replica replica_;
   WorkSampler sampler_;
   std::vector<Mail> mail_;
-  PortProbe probe_{[this](NodeId peer) { Post(PeerGone{peer}); }};
+  PortProbe probe_{[this](NodeId peer) { Post([this, peer] { replica_.OnPeerGone(peer); }); }};
 
   mutable std::mutex status_mutex_;
   RaftStatus status_;
