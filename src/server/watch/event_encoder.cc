@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <bit>
 #include <iterator>
-#include <string_view>
 #include <utility>
 
 #include "common/coding.h"
+#include "store/mvcc/encoded_keys.h"
 
 namespace raftkv::server {
 namespace {
@@ -17,41 +17,6 @@ constexpr char Bytes(int field) { return static_cast<char>((field << 3) | 2); }
 constexpr char kEvents = Bytes(11);  // WatchResponse.events
 
 size_t VarintBytes(uint64_t v) { return (std::bit_width(v | 1) + 6) / 7; }
-
-size_t NumberBytes(int64_t v) { return v == 0 ? 0 : 1 + VarintBytes(static_cast<uint64_t>(v)); }
-
-size_t StringBytes(std::string_view bytes) {
-  return bytes.empty() ? 0 : 1 + VarintBytes(bytes.size()) + bytes.size();
-}
-
-void AppendNumber(char tag, int64_t v, std::string* out) {
-  if (v == 0) return;
-  out->push_back(tag);
-  AppendVarint(out, static_cast<uint64_t>(v));
-}
-
-void AppendString(char tag, std::string_view bytes, std::string* out) {
-  if (bytes.empty()) return;
-  out->push_back(tag);
-  AppendLengthPrefixed(out, bytes);
-}
-
-// mvccpb.KeyValue
-size_t KeyValueBytes(const store::KeyVersion& kv) {
-  return StringBytes(kv.key) + NumberBytes(kv.create_revision) + NumberBytes(kv.mod.main) +
-         NumberBytes(kv.version) + StringBytes(kv.value) + NumberBytes(kv.lease);
-}
-
-void AppendKeyValue(char tag, const store::KeyVersion& kv, std::string* out) {
-  out->push_back(tag);
-  AppendVarint(out, KeyValueBytes(kv));
-  AppendString(Bytes(1), kv.key, out);
-  AppendNumber(Varint(2), kv.create_revision, out);
-  AppendNumber(Varint(3), kv.mod.main, out);
-  AppendNumber(Varint(4), kv.version, out);
-  AppendString(Bytes(5), kv.value, out);
-  AppendNumber(Varint(6), kv.lease, out);
-}
 
 size_t NestedBytes(size_t bytes) { return 1 + VarintBytes(bytes) + bytes; }
 
@@ -114,9 +79,11 @@ void AppendEvent(const store::Change& change, const store::KeyVersion* replaced,
   out->reserve(out->size() + NestedBytes(bytes));
   out->push_back(kEvents);
   AppendVarint(out, bytes);
-  if (change.version.tombstone) AppendNumber(Varint(1), 1, out);  // DELETE
-  AppendKeyValue(Bytes(2), change.version, out);
-  if (replaced != nullptr) AppendKeyValue(Bytes(3), *replaced, out);
+  using mvccpb::Event;
+  if (change.version.tombstone) *out += {Varint(Event::kTypeFieldNumber), Event::DELETE};
+  store::AppendKeyValue(Event::kKvFieldNumber, change.version, KeyValueBytes(change.version), out);
+  if (replaced != nullptr)
+    store::AppendKeyValue(Event::kPrevKvFieldNumber, *replaced, KeyValueBytes(*replaced), out);
 }
 
 size_t EncodedEventBytes(const store::Change& change, const store::KeyVersion* replaced) {

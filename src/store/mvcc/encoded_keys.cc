@@ -165,26 +165,35 @@ void EncodedKeys::Clear() {
   last_.shrink_to_fit();  // the assignment has kept its buffer
 }
 
-void EncodedKeys::Add(const KeyVersion& version) {
-  using mvccpb::KeyValue;
+size_t KeyValueBytes(const KeyVersion& version) {
   size_t size = BytesFieldBytes(version.key.size()) + BytesFieldBytes(version.value.size());
   for (const int64_t number :
        {version.create_revision, version.mod.main, version.version, version.lease}) {
     size += NumberFieldBytes(static_cast<uint64_t>(number));
   }
-  MakeRoom(BytesFieldBytes(size));
+  return size;
+}
+
+void AppendKeyValue(int field, const KeyVersion& version, size_t size, std::string* out) {
+  using mvccpb::KeyValue;
   ShortFields fields;
-  fields.AddLength(etcdserverpb::RangeResponse::kKvsFieldNumber, size);
+  fields.AddLength(field, size);
   fields.AddLength(KeyValue::kKeyFieldNumber, version.key.size());
-  fields.MoveTo(&last_);
-  last_ += version.key;
+  fields.MoveTo(out);
+  *out += version.key;
   fields.AddNumber(KeyValue::kCreateRevisionFieldNumber, version.create_revision);
   fields.AddNumber(KeyValue::kModRevisionFieldNumber, version.mod.main);
   fields.AddNumber(KeyValue::kVersionFieldNumber, version.version);
   fields.AddLength(KeyValue::kValueFieldNumber, version.value.size());
-  fields.MoveTo(&last_);
-  last_ += version.value;
-  AppendNumberField(&last_, KeyValue::kLeaseFieldNumber, version.lease);
+  fields.MoveTo(out);
+  *out += version.value;
+  AppendNumberField(out, KeyValue::kLeaseFieldNumber, version.lease);
+}
+
+void EncodedKeys::Add(const KeyVersion& version) {
+  const size_t size = KeyValueBytes(version);
+  MakeRoom(BytesFieldBytes(size));
+  AppendKeyValue(etcdserverpb::RangeResponse::kKvsFieldNumber, version, size, &last_);
   last_key_ = version.key;
   ++keys_;
 }

@@ -23,6 +23,11 @@ class SpillSpace;
 
 namespace raftkv::store {
 
+// Returns the size of a version as a mvccpb.KeyValue.
+size_t KeyValueBytes(const KeyVersion& version);
+// Appends it as the field with this number, which is below 16. `size` is from KeyValueBytes.
+void AppendKeyValue(int field, const KeyVersion& version, size_t size, std::string* out);
+
 // Calls `visit` for each response of a range, put or delete in `response`, in order.
 void ForEachOperation(auto* response, const auto& visit) { visit(response); }
 void ForEachOperation(etcdserverpb::TxnResponse* response, const auto& visit) {
