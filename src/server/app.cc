@@ -251,7 +251,7 @@ void App::OnLogSynced(std::chrono::microseconds took) { api_->recorder().OnLogSy
 
 void App::OnApplied() { housekeeping_->jobs().OnApplied(); }
 
-bool App::IsReadOnly() { return !api_->alarms().CheckWrite().ok(); }
+bool App::IsReadOnly() { return !api_->path().CheckWritable().ok(); }
 
 void App::LookForLeader() {
   api_->leases().LookForLeader();

@@ -57,16 +57,17 @@ TEST(MemoryBudget, StopsLendingBeforeItWantsMemoryBack) {
 
 TEST(MemoryBudget, RefusesConnectionsFirstAndProbesLastEvenIfLeasesHaveTakenTheirShare) {
   MemoryBudget budget(256 << 20, 90 << 20, [] { return 200 << 20; });  // has nothing to lend
-  EXPECT_TRUE(budget.Take(MemoryBudget::kLeases, 64 << 20));
-  EXPECT_FALSE(budget.Take(MemoryBudget::kLeases, 64));
+  EXPECT_TRUE(budget.TryTake(MemoryBudget::kLeases, 64 << 20));
+  EXPECT_FALSE(budget.TryTake(MemoryBudget::kLeases, 64));
   for (const auto rank : {MemoryBudget::kConnection, MemoryBudget::kStream, MemoryBudget::kRenewal,
                           MemoryBudget::kCall, MemoryBudget::kProbe}) {
     int taken = 0;
-    while (taken < 256 && budget.Take(MemoryBudget::kClients, 1 << 20, rank)) ++taken;
+    while (taken < 256 && budget.TryTake(MemoryBudget::kClients, 1 << 20, rank)) ++taken;
     EXPECT_GT(taken, 0) << int{rank};
   }
   EXPECT_LT(budget.lasting_bytes(), 140u << 20);
-  EXPECT_EQ(budget.refusals().count(Limit::kClientMemory), 5u);
+  EXPECT_FALSE(MemoryHold(&budget, MemoryBudget::kClients).TryResize(1 << 20));
+  EXPECT_EQ(budget.refusals().count(Limit::kClientMemory), 1u);
 }
 
 TEST(MemoryBudget, LendsFreeMemoryToConnectionsAndKeepsRoomForCalls) {
@@ -74,7 +75,7 @@ TEST(MemoryBudget, LendsFreeMemoryToConnectionsAndKeepsRoomForCalls) {
   MemoryBudget budget(256 << 20, 90 << 20, [&held] { return held; });
   const auto fill = [&budget](MemoryBudget::Rank rank) {
     int taken = 0;
-    while (taken < 20'000 && budget.Take(MemoryBudget::kClients, 24 << 10, rank)) ++taken;
+    while (taken < 20'000 && budget.TryTake(MemoryBudget::kClients, 24 << 10, rank)) ++taken;
     return taken;
   };
   EXPECT_EQ(fill(MemoryBudget::kConnection), 10'240);
@@ -101,9 +102,9 @@ TEST(MemoryBudget, AdmitsSmallWritesAfterLargeOnesHaveBorrowedBeyondThePool) {
 
 TEST(MemoryBudget, AdmitsOneRequestBeyondThePoolIfMemoryIsFree) {
   MemoryBudget budget(256 << 20, 90 << 20, [] { return 130 << 20; });
-  EXPECT_FALSE(budget.Take(MemoryBudget::kRequests, 110 << 20));
-  EXPECT_TRUE(budget.Take(MemoryBudget::kRequests, 90 << 20));
-  EXPECT_FALSE(budget.Take(MemoryBudget::kRequests, 1 << 20));
+  EXPECT_FALSE(budget.TryTake(MemoryBudget::kRequests, 110 << 20));
+  EXPECT_TRUE(budget.TryTake(MemoryBudget::kRequests, 90 << 20));
+  EXPECT_FALSE(budget.TryTake(MemoryBudget::kRequests, 1 << 20));
 }
 
 TEST(MemoryBudget, CountsWhatWasTakenBeforeTheLimitChanged) {

@@ -373,7 +373,6 @@ TEST_F(NodeApiTest, EveryMethodIsServed) {
         name = request->GetDescriptor()->name();
         return true;
       }
-      bool Write(const google::protobuf::Message&) override { return false; }
       void OnFinish(const Status& status, AnyResponse*) override { answer.set_value(status); }
       std::string name;
       std::promise<Status> answer;

@@ -18,12 +18,6 @@ uint64_t MemoryBudget::RoomFor(Use use) const {
   return std::max(Rest(pool_bytes(), others), pool_bytes() / 12);
 }
 
-bool MemoryBudget::Take(Use use, uint64_t bytes, Rank rank) {
-  if (TryTake(use, bytes, rank)) return true;
-  CountRefusal(use);
-  return false;
-}
-
 Limit MemoryBudget::LimitOf(Use use) {
   switch (use) {
     case kScans:

@@ -85,10 +85,8 @@ class MemoryBudget {
   uint64_t used(Use use) const { return used_[use].load(std::memory_order_relaxed); }
   // Returns how much of the pool `use` may take: what the others leave, but always enough to go on.
   uint64_t RoomFor(Use use) const;
-  // Counts `bytes` if they fit. Otherwise it counts a refusal, and returns false.
-  bool Take(Use use, uint64_t bytes, Rank rank = kCall);
-  // Does the same, but counts no refusal.
-  bool TryTake(Use use, uint64_t bytes, Rank rank);
+  // Counts `bytes` if they fit. If not, the caller notes the refusal.
+  bool TryTake(Use use, uint64_t bytes, Rank rank = kCall);
   // Counts a write in progress, whether or not it fits, until RemoveWrite. Returns whether it fits.
   bool AddWrite(uint64_t command_bytes);
   void RemoveWrite(uint64_t command_bytes);

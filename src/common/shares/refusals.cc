@@ -39,6 +39,8 @@ constexpr LimitText kLimitTexts[] = {
     {"logins", "the passwords that wait to be checked",
      "Let the client keep its token, or lower --bcrypt-cost."},
     {"surveys", "the operator's questions in progress", "Ask less often."},
+    {"maintenance", "the snapshots, hashes and defragmentations in progress",
+     "Start the next one when one has ended."},
     {"http_requests", "the HTTP requests in progress",
      "Slow the client down with 'raftkvctl limit set', or raise --max-http-requests."},
     {"http_streams", "the watches, locks and elections over HTTP",

@@ -27,6 +27,7 @@ enum class Limit : uint8_t {
   kWatches,
   kLogins,
   kSurveys,
+  kMaintenance,
   kHttpRequests,
   kHttpStreams,
   kRate,

@@ -4,6 +4,14 @@
 #include "common/machine/thresholds.h"
 
 namespace raftkv::server {
+namespace {
+
+Status NoRoomFor(const std::string& what_and_advice) {
+  return {Code::kResourceExhausted, "raftkv: this member's memory limit has no room for more " +
+                                        what_and_advice + ", or give it more memory"};
+}
+
+}  // namespace
 
 rpc::ConnectionOwner Admission::ClientOf(const Credentials& credentials) const {
   return {.host = std::string(WithoutPort(credentials.address)),
@@ -30,36 +38,34 @@ ClientRates& Admission::CurrentRates() {
   return rates_;
 }
 
-Status Admission::AdmitData() {
-  if (!store_->raised_alarms().no_space) return Status::Ok();
-  refusals().Note(Limit::kSpace, /*holder=*/0);
-  return ErrNoSpace();
+Status Admission::Admit(const Growth& growth, Holder holder, const store::SessionRef& session) {
+  Status room = TakeRoom(growth, holder);
+  if (room.ok() || !session.present()) return room;
+  // A retry adds nothing, and its first attempt may have taken the last room.
+  RAFTKV_ASSIGN_OR_RETURN(const bool is_repeated, store_->IsRepeated(session));
+  return is_repeated ? Status::Ok() : room;
 }
 
-Status Admission::AdmitPuts(uint64_t key_weight, Holder holder) {
-  RAFTKV_RETURN_IF_ERROR(AdmitData());
-  if (key_weight == 0 || memory_->TryTake(MemoryBudget::kLongKeys, key_weight, MemoryBudget::kCall))
-    return Status::Ok();
-  refusals().Note(Limit::kKeyMemory, holder.client);
-  return {Code::kResourceExhausted,
-          "raftkv: this member's memory limit has no room for more versions of keys of 8 KiB or "
-          "more; delete those that you don't need, compact and then defragment, or give it more "
-          "memory"};
-}
-
-Status Admission::AdmitLeases(uint64_t leases, Holder holder) {
-  if (leases == 0 || leases_.Take(holder.client, leases * kLeaseMemoryBytes)) return Status::Ok();
-  return {Code::kResourceExhausted,
-          "raftkv: this member's memory limit has no room for more leases; revoke some, let keys "
-          "share a lease, or give it more memory"};
-}
-
-Status Admission::AdmitRights(uint64_t bytes, Holder holder) {
-  if (memory_->TryTake(MemoryBudget::kUsers, bytes, MemoryBudget::kCall)) return Status::Ok();
-  refusals().Note(Limit::kUserMemory, holder.client);
-  return {Code::kResourceExhausted,
-          "raftkv: this member's memory limit has no room for more users, roles or permissions; "
-          "delete some, or give it more memory"};
+Status Admission::TakeRoom(const Growth& growth, Holder holder) {
+  if (growth.has_data && store_->raised_alarms().no_space) {
+    refusals().Note(Limit::kSpace, /*holder=*/0);
+    return ErrNoSpace();
+  }
+  const auto fits = [&](MemoryBudget::Use use, uint64_t bytes) {
+    if (bytes == 0 || memory_->TryTake(use, bytes)) return true;
+    refusals().Note(MemoryBudget::LimitOf(use), holder.client);
+    return false;
+  };
+  if (!fits(MemoryBudget::kLongKeys, growth.key_weight)) {
+    return NoRoomFor(
+        "versions of keys of 8 KiB or more; delete those that you don't need, compact and then "
+        "defragment");
+  }
+  if (growth.leases > 0 && !leases_.Take(holder.client, growth.leases * kLeaseMemoryBytes))
+    return NoRoomFor("leases; revoke some, let keys share a lease");
+  if (!fits(MemoryBudget::kUsers, growth.rights_bytes))
+    return NoRoomFor("users, roles or permissions; delete some");
+  return Status::Ok();
 }
 
 Status Admission::AdmitValueForJson(size_t bytes, Holder holder) {

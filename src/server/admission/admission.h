@@ -14,6 +14,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/machine/memory_budget.h"
@@ -22,6 +23,7 @@
 #include "server/admission/lease_room.h"
 #include "server/admission/quota_ledger.h"
 #include "server/auth/credentials.h"
+#include "store/engine/long_keys.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {
@@ -56,14 +58,20 @@ class Admission {
 
   // --- What a write adds. ---
 
-  // Refuses while a disk is full, or the data exceeds --quota-backend-bytes.
-  Status AdmitData();
-  // Does the same, and refuses more long keys than a merge could hold (store::WeightOfKey).
-  Status AdmitPuts(uint64_t key_weight, Holder holder);
-  // These two count the growth at once. node/memory_keeper.h soon replaces the count by the size of the
-  // applied state.
-  Status AdmitLeases(uint64_t leases, Holder holder);
-  Status AdmitRights(uint64_t bytes, Holder holder);
+  struct Growth {
+    bool has_data = false;    // refused while a disk is full, or beyond --quota-backend-bytes
+    uint64_t key_weight = 0;  // the sum of store::WeightOfKey
+    uint64_t leases = 0;
+    uint64_t rights_bytes = 0;
+
+    void AddVersionOf(std::string_view key) {
+      has_data = true;
+      key_weight += store::WeightOfKey(key.size());
+    }
+  };
+  // Counts the growth at once. node/memory_keeper.h soon replaces the counts by those of the applied
+  // state.
+  Status Admit(const Growth& growth, Holder holder, const store::SessionRef& session);
   QuotaLedger& quotas() { return quotas_; }
 
   // --- Large responses. Those of scans are counted in scan/scan_scheduler.h. ---
@@ -81,6 +89,7 @@ class Admission {
  private:
   friend class CallPacer;
 
+  Status TakeRoom(const Growth& growth, Holder holder);
   // Returns the rates, with the limits that are in force.
   ClientRates& CurrentRates() RAFTKV_LOCK_RULE(requires_capability(rates_mutex_));
 

@@ -10,16 +10,13 @@
 
 namespace raftkv::server {
 
-template <typename Response>
-void AuthApi::Change(const rights::Change& change, const RequestContext& context,
-                     Done<Response> done) {
-  path_->Submit<etcdserverpb::AuthStatusResponse>(
-      store::CommandType::kAuth, change, context,
-      [done = std::move(done)](raftkv::Status status, etcdserverpb::AuthStatusResponse&& answer) {
-        Response response;
-        *response.mutable_header() = std::move(*answer.mutable_header());
-        done(std::move(status), std::move(response));
-      });
+void AuthApi::Submit(const rights::Change& change, const RequestContext& context,
+                     Done<etcdserverpb::AuthStatusResponse> done) {
+  const bool adds = change.has_user_add() || change.has_role_add() ||
+                    change.has_user_grant_role() || change.has_role_grant_permission();
+  raftkv::Status room = path_->Admit({.rights_bytes = adds ? change.SpaceUsedLong() : 0}, context);
+  if (!room.ok()) return done(std::move(room), {});
+  path_->Submit(store::CommandType::kAuth, change, context, std::move(done));
 }
 
 template <typename Response>
@@ -126,8 +123,7 @@ void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request, Holder hol
                      return;
                    }
                    etcdserverpb::AuthenticateResponse response;
-                   path_->FillHeader(response.mutable_header());
-                   response.mutable_header()->set_revision(store_->revision());
+                   path_->FillCurrentHeader(response.mutable_header());
                    response.set_token(*std::move(token));
                    done(raftkv::Status::Ok(), std::move(response));
                  });
@@ -177,37 +173,7 @@ void AuthApi::UserList(etcdserverpb::AuthUserListRequest /*request*/,
       std::move(done));
 }
 
-void AuthApi::UserDelete(etcdserverpb::AuthUserDeleteRequest request, const RequestContext& context,
-                         Done<etcdserverpb::AuthUserDeleteResponse> done) {
-  rights::Change change;
-  change.mutable_user_delete()->Swap(&request);
-  Change(change, context, std::move(done));
-}
-
-void AuthApi::UserGrantRole(etcdserverpb::AuthUserGrantRoleRequest request,
-                            const RequestContext& context,
-                            Done<etcdserverpb::AuthUserGrantRoleResponse> done) {
-  rights::Change change;
-  change.mutable_user_grant_role()->Swap(&request);
-  Change(change, context, std::move(done));
-}
-
-void AuthApi::UserRevokeRole(etcdserverpb::AuthUserRevokeRoleRequest request,
-                             const RequestContext& context,
-                             Done<etcdserverpb::AuthUserRevokeRoleResponse> done) {
-  rights::Change change;
-  change.mutable_user_revoke_role()->Swap(&request);
-  Change(change, context, std::move(done));
-}
-
 // --- Roles ------------------------------------------------------------------------------------
-
-void AuthApi::RoleAdd(etcdserverpb::AuthRoleAddRequest request, const RequestContext& context,
-                      Done<etcdserverpb::AuthRoleAddResponse> done) {
-  rights::Change change;
-  change.mutable_role_add()->Swap(&request);
-  Change(change, context, std::move(done));
-}
 
 void AuthApi::RoleGet(etcdserverpb::AuthRoleGetRequest request, const RequestContext& /*context*/,
                       Done<etcdserverpb::AuthRoleGetResponse> done) {
@@ -241,29 +207,6 @@ void AuthApi::RoleList(etcdserverpb::AuthRoleListRequest /*request*/,
         return raftkv::Status::Ok();
       },
       std::move(done));
-}
-
-void AuthApi::RoleDelete(etcdserverpb::AuthRoleDeleteRequest request, const RequestContext& context,
-                         Done<etcdserverpb::AuthRoleDeleteResponse> done) {
-  rights::Change change;
-  change.mutable_role_delete()->Swap(&request);
-  Change(change, context, std::move(done));
-}
-
-void AuthApi::RoleGrantPermission(etcdserverpb::AuthRoleGrantPermissionRequest request,
-                                  const RequestContext& context,
-                                  Done<etcdserverpb::AuthRoleGrantPermissionResponse> done) {
-  rights::Change change;
-  change.mutable_role_grant_permission()->Swap(&request);
-  Change(change, context, std::move(done));
-}
-
-void AuthApi::RoleRevokePermission(etcdserverpb::AuthRoleRevokePermissionRequest request,
-                                   const RequestContext& context,
-                                   Done<etcdserverpb::AuthRoleRevokePermissionResponse> done) {
-  rights::Change change;
-  change.mutable_role_revoke_permission()->Swap(&request);
-  Change(change, context, std::move(done));
 }
 
 }  // namespace raftkv::server

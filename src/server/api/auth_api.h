@@ -1,6 +1,8 @@
 // Serves etcd's Auth service: users, roles and their rights, and logins.
 #pragma once
 
+#include <type_traits>
+
 #include "rights.pb.h"
 #include "rpc.pb.h"
 #include "server/api/request_context.h"
@@ -33,36 +35,38 @@ class AuthApi {
                Done<etcdserverpb::AuthUserGetResponse> done);
   void UserList(etcdserverpb::AuthUserListRequest request, const RequestContext& context,
                 Done<etcdserverpb::AuthUserListResponse> done);
-  void UserDelete(etcdserverpb::AuthUserDeleteRequest request, const RequestContext& context,
-                  Done<etcdserverpb::AuthUserDeleteResponse> done);
   void UserChangePassword(etcdserverpb::AuthUserChangePasswordRequest request,
                           const RequestContext& context,
                           Done<etcdserverpb::AuthUserChangePasswordResponse> done);
-  void UserGrantRole(etcdserverpb::AuthUserGrantRoleRequest request, const RequestContext& context,
-                     Done<etcdserverpb::AuthUserGrantRoleResponse> done);
-  void UserRevokeRole(etcdserverpb::AuthUserRevokeRoleRequest request,
-                      const RequestContext& context,
-                      Done<etcdserverpb::AuthUserRevokeRoleResponse> done);
 
-  void RoleAdd(etcdserverpb::AuthRoleAddRequest request, const RequestContext& context,
-               Done<etcdserverpb::AuthRoleAddResponse> done);
   void RoleGet(etcdserverpb::AuthRoleGetRequest request, const RequestContext& context,
                Done<etcdserverpb::AuthRoleGetResponse> done);
   void RoleList(etcdserverpb::AuthRoleListRequest request, const RequestContext& context,
                 Done<etcdserverpb::AuthRoleListResponse> done);
-  void RoleDelete(etcdserverpb::AuthRoleDeleteRequest request, const RequestContext& context,
-                  Done<etcdserverpb::AuthRoleDeleteResponse> done);
-  void RoleGrantPermission(etcdserverpb::AuthRoleGrantPermissionRequest request,
-                           const RequestContext& context,
-                           Done<etcdserverpb::AuthRoleGrantPermissionResponse> done);
-  void RoleRevokePermission(etcdserverpb::AuthRoleRevokePermissionRequest request,
-                            const RequestContext& context,
-                            Done<etcdserverpb::AuthRoleRevokePermissionResponse> done);
+
+  // Serves a call whose request, as it is, becomes the field `kField` of the change.
+  template <auto kField, typename Response>
+  void Forward(
+      std::remove_pointer_t<std::invoke_result_t<decltype(kField), rights::Change>> request,
+      const RequestContext& context, Done<Response> done) {
+    rights::Change change;
+    (change.*kField)()->Swap(&request);
+    Change(change, context, std::move(done));
+  }
 
  private:
   // Changes users or roles through the log.
+  void Submit(const rights::Change& change, const RequestContext& context,
+              Done<etcdserverpb::AuthStatusResponse> done);
+  // Does the same, and answers with the header in a Response.
   template <typename Response>
-  void Change(const rights::Change& change, const RequestContext& context, Done<Response> done);
+  void Change(const rights::Change& change, const RequestContext& context, Done<Response> done) {
+    Submit(change, context, [done = std::move(done)](raftkv::Status status, auto&& answer) {
+      Response response;
+      *response.mutable_header() = std::move(*answer.mutable_header());
+      done(std::move(status), std::move(response));
+    });
+  }
   // Writes the hash of `password` to `hash`, which is a field of `change`, and then makes the
   // change. If the client has sent a hash in that field, it is decoded and used instead.
   template <typename Response>

@@ -19,15 +19,6 @@ struct NonRootUser {
   const store::User& user;
 };
 
-// Lets anyone make the call, without logging in.
-struct Anybody {
-  static constexpr bool kNeedsUser = false;
-  static Status Check(const NonRootUser& /*caller*/, const google::protobuf::Message& /*request*/) {
-    return Status::Ok();
-  }
-  static Status NoSuchUser() { return Status::Ok(); }
-};
-
 // Lets every user make the call. Rights to keys are checked elsewhere: in the further calls that
 // are made for the user, when the command is applied, or by LimitAnswer.
 struct AnyUser {
@@ -36,6 +27,11 @@ struct AnyUser {
     return Status::Ok();
   }
   static Status NoSuchUser() { return ErrPermissionDenied(); }
+};
+
+// Lets anyone make the call, without logging in.
+struct Anybody : AnyUser {
+  static constexpr bool kNeedsUser = false;
 };
 
 // Lets only users with the role root make the call.
@@ -48,13 +44,11 @@ struct RootOnly {
 };
 
 // Allows the call if the user has rights to the keys in the request.
-struct ByKeys {
-  static constexpr bool kNeedsUser = true;
+struct ByKeys : AnyUser {
   template <typename Request>
   static Status Check(const NonRootUser& caller, const Request& request) {
     return store::Authorize(*caller.user.rights, request);
   }
-  static Status NoSuchUser() { return ErrPermissionDenied(); }
 };
 
 // Lets every user list the alarms, and only root change them.

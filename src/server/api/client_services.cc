@@ -21,7 +21,6 @@ ClientServices::ClientServices(const ServerOptions& options, const MemberIdentit
                                const Parts& parts)
     : txn_ops_max(static_cast<int>(options.max_txn_ops)),
       recorder(options.slow),
-      alarms(parts.store),
       admission(parts.store, parts.memory,
                 [this](const Credentials& credentials) {
                   RequestContext context;
@@ -29,18 +28,17 @@ ClientServices::ClientServices(const ServerOptions& options, const MemberIdentit
                   gate.Recognize(&context);
                   return context.caller ? context.caller->user : std::string();
                 }),
-      path({identity.cluster_id, identity.id, options.max_request_bytes}, &alarms, parts.store,
-           &admission, parts.raft, parts.event_loop, parts.readers, parts.lanes),
+      path({identity.cluster_id, identity.id, options.max_request_bytes}, parts.store, &admission,
+           parts.raft, parts.event_loop, parts.readers, parts.lanes),
       gate({&path, parts.store, parts.logins, parts.audit, parts.readers, txn_ops_max,
             parts.has_replayed_rights}),
       quotas(&path, parts.store, parts.lanes),
       rules(&path, parts.store, &quotas),
-      kv(&path, &alarms, parts.store, parts.when_compacted, parts.lanes, &quotas, txn_ops_max),
-      watch({&path, &gate, &alarms, parts.store, parts.raft, &history, &recorder}, parts.watch,
+      kv(&path, parts.store, parts.when_compacted, parts.lanes, &quotas, txn_ops_max),
+      watch({&path, &gate, parts.store, parts.raft, &history, &recorder}, parts.watch,
             std::chrono::milliseconds(options.election_timeout_ms)),
       leases(identity.id, std::chrono::milliseconds(options.election_timeout_ms),
-             {&path, &gate, &alarms, parts.store, parts.raft, parts.lease_loop, parts.readers,
-              &recorder}),
+             {&path, &gate, parts.store, parts.raft, parts.lease_loop, parts.readers, &recorder}),
       auth(&path, parts.store, parts.logins, parts.readers) {}
 
 }  // namespace raftkv::server

@@ -6,7 +6,6 @@
 #include <functional>
 
 #include "server/admission/admission.h"
-#include "server/api/alarms.h"
 #include "server/api/auth_api.h"
 #include "server/api/gate.h"
 #include "server/api/kv_api.h"
@@ -69,7 +68,6 @@ struct ClientServices {
   ActivityRecorder recorder;
   WorkerPool history{2, "history"};            // reads past changes for watches, in short steps
   WorkerPool local_events{1, "local-events"};  // delivers the events of LocalStream calls
-  Alarms alarms;
   Admission admission;
   RequestPath path;
   const Gate gate;

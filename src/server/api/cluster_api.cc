@@ -97,8 +97,7 @@ std::vector<etcdserverpb::Member> ClusterApi::Describe(const Membership& members
 
 etcdserverpb::MemberListResponse ClusterApi::Members() const {
   etcdserverpb::MemberListResponse response;
-  path_->FillHeader(response.mutable_header());
-  response.mutable_header()->set_revision(store_->revision());
+  path_->FillCurrentHeader(response.mutable_header());
   for (etcdserverpb::Member& member : Describe(AppliedConfiguration())) {
     *response.add_members() = std::move(member);
   }
@@ -151,8 +150,7 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
         admin_->Post([this, method, request, context, done, result = std::move(result)] {
           Response response;
           if (result.ok()) {
-            path_->FillHeader(response.mutable_header());
-            response.mutable_header()->set_revision(store_->revision());
+            path_->FillCurrentHeader(response.mutable_header());
             for (etcdserverpb::Member& member : Describe(*result)) {
               *response.add_members() = std::move(member);
             }

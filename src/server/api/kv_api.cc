@@ -2,13 +2,12 @@
 
 #include <algorithm>
 #include <memory>
-#include <optional>
 #include <type_traits>
 #include <utility>
 
 #include "common/etcd_errors.h"
-#include "store/engine/long_keys.h"
 #include "store/mvcc/delete_count.h"
+#include "store/mvcc/growth.h"
 #include "store/validate.h"
 
 namespace raftkv::server {
@@ -21,26 +20,12 @@ bool HasMemberWithoutSlices(const store::KvStore& store) {
   });
 }
 
-// Returns the weight of the keys that a transaction may put, or nothing if it has no put.
-std::optional<uint64_t> WeightOfPuts(const etcdserverpb::TxnRequest& txn) {
-  std::optional<uint64_t> sum;
-  for (const auto* operations : {&txn.success(), &txn.failure()}) {
-    for (const etcdserverpb::RequestOp& op : *operations) {
-      std::optional<uint64_t> weight;
-      if (op.has_request_put()) weight = store::WeightOfKey(op.request_put().key().size());
-      if (op.has_request_txn()) weight = WeightOfPuts(op.request_txn());
-      if (weight) sum = sum.value_or(0) + *weight;
-    }
-  }
-  return sum;
-}
-
 }  // namespace
 
 template <typename Request, typename Response>
 void KvApi::Write(store::CommandType type, const Request& request, const RequestContext& context,
                   Done<Response> done) {
-  if (Status status = alarms_->CheckWrite(); !status.ok()) {
+  if (Status status = path_->CheckWritable(); !status.ok()) {
     done(std::move(status), {});
     return;
   }
@@ -116,18 +101,12 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
   path_->Read(shared->serializable(), std::move(reading));
 }
 
-Status KvApi::AdmitPuts(uint64_t key_weight, const RequestContext& context) const {
-  Status room = path_->admission()->AdmitPuts(key_weight, context.holder());
-  if (room.ok() || !context.session.present()) return room;
-  // A retry adds nothing, and its first attempt may have taken the last room.
-  RAFTKV_ASSIGN_OR_RETURN(const bool is_repeated, store_->IsRepeated(context.session));
-  return is_repeated ? Status::Ok() : room;
-}
-
 void KvApi::Put(etcdserverpb::PutRequest request, const RequestContext& context,
                 Done<Large<etcdserverpb::PutResponse>> done) {
+  Admission::Growth growth;
+  growth.AddVersionOf(request.key());
   Status status = store::Validate(request);
-  if (status.ok()) status = AdmitPuts(store::WeightOfKey(request.key().size()), context);
+  if (status.ok()) status = path_->Admit(growth, context);
   if (!status.ok()) {
     done(std::move(status), {});
     return;
@@ -165,9 +144,9 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
     path_->Read(serializable, std::move(reading));
     return;
   }
-  if (const std::optional<uint64_t> weight = WeightOfPuts(request)) {
-    if (Status room = AdmitPuts(*weight, context); !room.ok()) return done(std::move(room), {});
-  }
+  Admission::Growth growth;
+  store::ForEachPut(request, [&growth](const auto& put) { growth.AddVersionOf(put.key()); });
+  if (Status room = path_->Admit(growth, context); !room.ok()) return done(std::move(room), {});
   WriteIfFew(store::CommandType::kTxn, std::move(request), context, std::move(done));
 }
 

@@ -2,7 +2,6 @@
 #pragma once
 
 #include "rpc.pb.h"
-#include "server/api/alarms.h"
 #include "server/api/quotas/quota_guard.h"
 #include "server/api/read_lanes.h"
 #include "server/api/request_context.h"
@@ -19,10 +18,9 @@ class KvApi {
 
   // Keeps the pointers, which must outlive this object. `txn_ops_max` limits the operations of a
   // transaction's branch.
-  KvApi(RequestPath* path, const Alarms* alarms, store::KvStore* store,
-        WhenCompacted when_compacted, ReadLanes* lanes, QuotaGuard* quotas, int txn_ops_max)
+  KvApi(RequestPath* path, store::KvStore* store, WhenCompacted when_compacted, ReadLanes* lanes,
+        QuotaGuard* quotas, int txn_ops_max)
       : path_(path),
-        alarms_(alarms),
         store_(store),
         when_compacted_(std::move(when_compacted)),
         lanes_(lanes),
@@ -41,7 +39,6 @@ class KvApi {
                Done<etcdserverpb::CompactionResponse> done);
 
  private:
-  Status AdmitPuts(uint64_t key_weight, const RequestContext& context) const;
   // Proposes a change of the data, unless a member is known to be corrupt, or a quota has no room.
   template <typename Request, typename Response>
   void Write(store::CommandType type, const Request& request, const RequestContext& context,
@@ -53,7 +50,6 @@ class KvApi {
                   Done<Response> done);
 
   RequestPath* const path_;
-  const Alarms* const alarms_;
   store::KvStore* const store_;
   const WhenCompacted when_compacted_;
   ReadLanes* const lanes_;

@@ -46,8 +46,8 @@ void LeaseApi::Grant(etcdserverpb::LeaseGrantRequest request, const RequestConte
                      Done<etcdserverpb::LeaseGrantResponse> done) {
   Status status;
   if (request.ttl() > store::kLeaseTtlMaxS) status = ErrLeaseTtlTooLarge();
-  if (status.ok()) status = parts_.alarms->CheckWrite();
-  if (status.ok()) status = parts_.path->admission()->AdmitData();
+  if (status.ok()) status = parts_.path->CheckWritable();
+  if (status.ok()) status = parts_.path->Admit({.has_data = true, .leases = 1}, context);
   if (!status.ok()) {
     done(std::move(status), {});
     return;
@@ -80,7 +80,7 @@ void LeaseApi::GrantWithId(etcdserverpb::LeaseGrantRequest request, const Reques
 
 void LeaseApi::Revoke(etcdserverpb::LeaseRevokeRequest request, const RequestContext& context,
                       Done<etcdserverpb::LeaseRevokeResponse> done) {
-  if (Status status = parts_.alarms->CheckWrite(); !status.ok()) {
+  if (Status status = parts_.path->CheckWritable(); !status.ok()) {
     done(std::move(status), {});
     return;
   }
@@ -92,7 +92,7 @@ void LeaseApi::Revoke(etcdserverpb::LeaseRevokeRequest request, const RequestCon
 void LeaseApi::TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request,
                           const RequestContext& context,
                           Done<Large<etcdserverpb::LeaseTimeToLiveResponse>> done) {
-  Status status = parts_.alarms->CheckRead();
+  Status status = parts_.path->CheckReadable();
   if (status.ok()) status = parts_.path->CheckVoting();
   if (!status.ok()) {
     done(std::move(status), {});
@@ -113,8 +113,7 @@ void LeaseApi::TimeToLive(etcdserverpb::LeaseTimeToLiveRequest request,
                           ConfirmLease(request.keys(), origin, std::move(response), done);
                           return;
                         }
-                        parts_.path->FillHeader(response.mutable_header());
-                        response.mutable_header()->set_revision(parts_.store->revision());
+                        parts_.path->FillCurrentHeader(response.mutable_header());
                         done(Status::Ok(), {std::move(response)});
                       });
 }
@@ -199,8 +198,7 @@ void LeaseApi::KeepAlive(StreamCall* call) {
   };
   hooks.header = [this] {
     etcdserverpb::ResponseHeader header;
-    parts_.path->FillHeader(&header);
-    header.set_revision(parts_.store->revision());
+    parts_.path->FillCurrentHeader(&header);
     return header;
   };
   hooks.gone = [this](const std::shared_ptr<RenewalStream>& stream) {

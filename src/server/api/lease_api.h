@@ -9,7 +9,6 @@
 #include <set>
 
 #include "rpc.pb.h"
-#include "server/api/alarms.h"
 #include "server/api/gate.h"
 #include "server/api/leader_loss.h"
 #include "server/api/methods.h"
@@ -42,7 +41,6 @@ class LeaseApi {
   struct Parts {
     RequestPath* path = nullptr;
     const Gate* gate = nullptr;
-    const Alarms* alarms = nullptr;
     store::KvStore* store = nullptr;
     RaftAccess* raft_loop = nullptr;
     LeaseLoop* leases = nullptr;

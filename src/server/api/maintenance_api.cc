@@ -25,11 +25,6 @@ std::string StorageVersion(std::string_view api) {
   return std::string(api.substr(0, api.rfind('.'))) + ".0";
 }
 
-raftkv::Status TooMany(const std::string& what) {
-  return {Code::kResourceExhausted,
-          "raftkv: too many " + what + " at once; try again when one has ended"};
-}
-
 }  // namespace
 
 MaintenanceApi::MaintenanceApi(const Parts& parts, MaintenanceWork work,
@@ -41,6 +36,12 @@ MaintenanceApi::MaintenanceApi(const Parts& parts, MaintenanceWork work,
       defragmentations_(kDefragmentationsMax),
       hashes_(kHashesMax) {}
 
+raftkv::Status MaintenanceApi::TooMany(const std::string& what) const {
+  parts_.path->admission()->refusals().Note(Limit::kMaintenance, /*holder=*/0);
+  return {Code::kResourceExhausted,
+          "raftkv: too many " + what + " at once; try again when one has ended"};
+}
+
 void MaintenanceApi::MeasureSize() const {
   const store::StateSize size = store::MeasureState(parts_.engine);
   db_bytes_ = size.Bytes();
@@ -50,8 +51,7 @@ void MaintenanceApi::MeasureSize() const {
 etcdserverpb::StatusResponse MaintenanceApi::NodeStatus(int client_minor) const {
   const RaftStatus raft = parts_.raft_loop->status();
   etcdserverpb::StatusResponse response;
-  parts_.path->FillHeader(response.mutable_header());
-  response.mutable_header()->set_revision(parts_.store->revision());
+  parts_.path->FillCurrentHeader(response.mutable_header());
   response.set_version(EtcdVersion(parts_.etcd_version, client_minor));
   response.set_storageversion(StorageVersion(response.version()));
   response.mutable_downgradeinfo();  // etcd sends it even if there is no downgrade
@@ -95,8 +95,7 @@ void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestCont
   }
   const auto list = [this, request, done = std::move(done)](raftkv::Status status) {
     etcdserverpb::AlarmResponse response;
-    parts_.path->FillHeader(response.mutable_header());
-    response.mutable_header()->set_revision(parts_.store->revision());
+    parts_.path->FillCurrentHeader(response.mutable_header());
     for (etcdserverpb::AlarmMember& alarm : parts_.store->Alarms()) {
       if (AsksForAlarm(request, alarm)) *response.add_alarms() = std::move(alarm);
     }
@@ -180,8 +179,7 @@ void MaintenanceApi::HashKV(etcdserverpb::HashKVRequest request, const RequestCo
   HashAt(request.revision(),
          [this, done = std::move(done)](raftkv::Status status, store::KvStore::Hash&& hash) {
            etcdserverpb::HashKVResponse response;
-           parts_.path->FillHeader(response.mutable_header());
-           response.mutable_header()->set_revision(parts_.store->revision());
+           parts_.path->FillCurrentHeader(response.mutable_header());
            response.set_hash(hash.hash);
            response.set_compact_revision(hash.compact_revision);
            response.set_hash_revision(hash.revision);
@@ -223,7 +221,7 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
   etcdserverpb::SnapshotResponse response;
   response.set_version(StorageVersion(EtcdVersion(parts_.etcd_version)));
   response.set_resumable(request.resumable() && !request.etcd_format());
-  if (!parts_.alarms->CheckRead().ok()) {
+  if (!parts_.path->CheckReadable().ok()) {
     response.set_warning("this member has the alarm CORRUPT, so its data may be wrong");
   } else if (!is_confirmed) {
     response.set_warning(
@@ -257,7 +255,7 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
 }
 
 void MaintenanceApi::Ready(std::function<void(raftkv::Status)> done) {
-  if (raftkv::Status status = parts_.alarms->CheckRead(); !status.ok()) {
+  if (raftkv::Status status = parts_.path->CheckReadable(); !status.ok()) {
     done(std::move(status));
     return;
   }

@@ -7,7 +7,6 @@
 #include <string_view>
 
 #include "rpc.pb.h"
-#include "server/api/alarms.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
 #include "server/loop/raft_loop.h"
@@ -51,7 +50,6 @@ class MaintenanceApi {
  public:
   struct Parts {
     RequestPath* path = nullptr;
-    Alarms* alarms = nullptr;
     store::Engine* engine = nullptr;
     store::KvStore* store = nullptr;
     RaftLoop* raft_loop = nullptr;
@@ -113,6 +111,7 @@ class MaintenanceApi {
   }
 
  private:
+  raftkv::Status TooMany(const std::string& what) const;
   void MeasureSize() const;
   raftkv::Status SendBackup(const etcdserverpb::SnapshotRequest& request, bool is_confirmed,
                             const WriteSnapshotResponse& write) const;

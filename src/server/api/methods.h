@@ -74,7 +74,7 @@ class ServerCall {
   virtual bool Read(google::protobuf::Message* request) = 0;
   // Sends one message of a stream of answers, and blocks until it has left. Returns false when the
   // client is gone. Only for methods that stream.
-  virtual bool Write(const google::protobuf::Message& response) = 0;
+  virtual bool Write(const google::protobuf::Message& /*response*/) { return false; }
   // Sends the response and ends the call, which must not be used afterwards. May be called on any
   // thread. `response` means something only for an OK status of a method that does not stream.
   void Finish(const Status& status, AnyResponse response);
@@ -182,23 +182,24 @@ const Method* FindMethod(const Methods& methods, std::string_view path);
 
 // Calls a method within this process, with a request that is already decoded. `done` gets the
 // result, once, on one of the method's threads, and must not block. The path must be in the table.
-// `Request` must be the method's type, and `Result` its response, or Large of that.
+// `Request` must be the method's type, and `Result` its response, or Large of that. Before `done` is
+// called, `identified` gets the user whom the gate has found, unless it is null.
 template <typename Result, typename Request>
 void Call(const Methods& methods, std::string_view path, Request request, RequestContext context,
-          Done<Result> done) {
+          Done<Result> done, std::optional<store::Caller>* identified = nullptr) {
   class LocalCall final : public ServerCall {
    public:
-    LocalCall(Request request, Done<Result> done)
-        : request_(std::move(request)), done_(std::move(done)) {}
+    LocalCall(Request request, Done<Result> done, std::optional<store::Caller>* identified)
+        : request_(std::move(request)), done_(std::move(done)), identified_(identified) {}
 
     bool Read(google::protobuf::Message* request) override {
       static_cast<Request*>(request)->Swap(&request_);
       return true;
     }
-    bool Write(const google::protobuf::Message&) override { return false; }
     void OnFinish(const Status& status, AnyResponse* response) override {
       const std::unique_ptr<LocalCall> self(this);
       if (!status.ok()) return done_(status, {});
+      if (identified_ != nullptr) *identified_ = context.caller;
       auto& fields = *static_cast<FieldsOf<Result>*>(response->fields());
       if constexpr (ResultTraits<Result>::kIsLarge) {
         done_(status, {std::move(fields), response->TakeBulk()});
@@ -213,8 +214,10 @@ void Call(const Methods& methods, std::string_view path, Request request, Reques
    private:
     Request request_;
     const Done<Result> done_;
+    std::optional<store::Caller>* const identified_;
   };
-  auto* call = new LocalCall(std::move(request), std::move(done));  // deletes itself in Finish
+  auto* call =
+      new LocalCall(std::move(request), std::move(done), identified);  // deletes itself in Finish
   call->context = std::move(context);
   FindMethod(methods, path)->serve(call);
 }
@@ -222,14 +225,17 @@ void Call(const Methods& methods, std::string_view path, Request request, Reques
 // Calls a method as Call does, but waits for the answer and returns it.
 template <typename Response, typename Request>
 std::pair<Status, Response> Ask(const Methods& methods, std::string_view path, Request request,
-                                RequestContext context) {
+                                RequestContext context,
+                                std::optional<store::Caller>* identified = nullptr) {
   using Answer = std::pair<Status, Response>;
   auto promise = std::make_shared<std::promise<Answer>>();
   std::future<Answer> answer = promise->get_future();
-  Call<Response>(methods, path, std::move(request), std::move(context),
-                 [promise](Status status, Response&& response) {
-                   promise->set_value({std::move(status), std::move(response)});
-                 });
+  Call<Response>(
+      methods, path, std::move(request), std::move(context),
+      [promise](Status status, Response&& response) {
+        promise->set_value({std::move(status), std::move(response)});
+      },
+      identified);
   return answer.get();
 }
 

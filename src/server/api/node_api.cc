@@ -25,15 +25,15 @@ NodeApi::NodeApi(const ServerOptions& options, const MemberIdentity& identity, c
       refusal_log_(&parts.memory->refusals(), &clients_.recorder),
       cluster_(options, identity, &clients_.path, &clients_.gate, parts.store, parts.raft_loop,
                &admin_, parts.members, std::move(base)),
-      maintenance_({&clients_.path, &clients_.alarms, parts.engine, parts.store, parts.raft_loop,
-                    parts.readers, parts.background, &admin_, options.etcd_version},
+      maintenance_({&clients_.path, parts.engine, parts.store, parts.raft_loop, parts.readers,
+                    parts.background, &admin_, options.etcd_version},
                    std::move(work), std::chrono::milliseconds(options.election_timeout_ms)),
       monitor_({&clients_.gate, &cluster_, &maintenance_, parts.store, parts.raft_loop, &admin_,
                 parts.members, parts.metrics, parts.complete_report, identity.id, parts.engine,
                 &clients_.path}),
       activity_({options.name, &clients_.path, parts.store, &monitor_, &clients_.recorder,
                  parts.journal}),
-      revisions_(&clients_.path, &clients_.alarms, parts.store, identity.history.get()) {
+      revisions_(&clients_.path, parts.store, identity.history.get()) {
   clients_.methods =
       MakeMethods(&clients_, {&cluster_, &maintenance_, &monitor_, &activity_, &revisions_,
                               std::bind_front(&NodeApi::Snapshot, this)});

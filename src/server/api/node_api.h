@@ -44,14 +44,13 @@ class NodeApi {
     clients_.StopThreads();
   }
 
-  Alarms& alarms() { return clients_.alarms; }
+  const RequestPath& path() const { return clients_.path; }
   ActivityApi& activity() { return activity_; }
   ActivityRecorder& recorder() { return clients_.recorder; }
   QuotaGuard& quotas() { return clients_.quotas; }
   KvApi& kv() { return clients_.kv; }
   ClusterApi& cluster() { return cluster_; }
   MaintenanceApi& maintenance() { return maintenance_; }
-  RevisionApi& revisions() { return revisions_; }
   WatchApi& watch() { return clients_.watch; }
   LeaseApi& leases() { return clients_.leases; }
   RetryQueue& lock_retries() { return clients_.lock_retries; }

@@ -21,11 +21,10 @@ class KeptResponse final : public UnsentAnswer {
 
 }  // namespace
 
-RequestPath::RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
-                         Admission* admission, RaftAccess* raft, const rpc::EventLoop* event_loop,
-                         WorkerPool* readers, ReadLanes* lanes)
+RequestPath::RequestPath(const Options& options, const store::KvStore* store, Admission* admission,
+                         RaftAccess* raft, const rpc::EventLoop* event_loop, WorkerPool* readers,
+                         ReadLanes* lanes)
     : options_(options),
-      alarms_(alarms),
       store_(store),
       admission_(admission),
       raft_(raft),

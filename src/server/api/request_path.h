@@ -17,7 +17,6 @@
 #include "rpc.pb.h"
 #include "rpc/event_loop.h"
 #include "server/admission/admission.h"
-#include "server/api/alarms.h"
 #include "server/api/read_lanes.h"
 #include "server/api/request_context.h"
 #include "server/loop/raft_access.h"
@@ -39,14 +38,32 @@ class RequestPath {
   // Keeps the pointers, which must outlive this object. `store` is the one that requests are
   // applied to. Reads of one key run on the thread of `event_loop` (null: the client's own) if they
   // need not wait. Reads that may be large run in `lanes`, and all others on `readers`.
-  RequestPath(const Options& options, const Alarms* alarms, const store::KvStore* store,
-              Admission* admission, RaftAccess* raft, const rpc::EventLoop* event_loop,
-              WorkerPool* readers, ReadLanes* lanes);
+  RequestPath(const Options& options, const store::KvStore* store, Admission* admission,
+              RaftAccess* raft, const rpc::EventLoop* event_loop, WorkerPool* readers,
+              ReadLanes* lanes);
 
   Admission* admission() const { return admission_; }
 
   // Sets all fields of `header` except the revision.
   void FillHeader(etcdserverpb::ResponseHeader* header) const;
+  // Also sets that, to the store's newest.
+  void FillCurrentHeader(etcdserverpb::ResponseHeader* header) const {
+    FillHeader(header);
+    header->set_revision(store_->revision());
+  }
+
+  Status Admit(const Admission::Growth& growth, const RequestContext& context) const {
+    return admission_->Admit(growth, context.holder(), context.session);
+  }
+  // These return the error for a request that the raised alarms forbid, or OK. As in etcd, one corrupt
+  // member stops all changes of the data. Unlike in etcd, that member serves no reads either.
+  Status CheckWritable() const {
+    return store_->raised_alarms().corrupt ? ErrCorrupt() : Status::Ok();
+  }
+  Status CheckReadable() const {
+    return store_->raised_alarms().self_corrupt ? ErrCorrupt() : Status::Ok();
+  }
+  bool lacks_space() const { return store_->raised_alarms().no_space; }
 
   // Proposes a command for a client and answers with what applying it returned. Learners refuse.
   // The connection's next write goes on now. With `bounds` it waits until the call is finished,
@@ -115,7 +132,6 @@ class RequestPath {
   void Answer(const Reading<Result>& reading, StatusOr<FieldsOf<Result>> response) const;
 
   const Options options_;
-  const Alarms* const alarms_;
   const store::KvStore* const store_;
   Admission* const admission_;
   RaftAccess* const raft_;
@@ -230,7 +246,7 @@ void RequestPath::ReadNow(std::shared_ptr<Reading<Result>> reading) {
 
 template <typename Result>
 void RequestPath::Read(bool serializable, Reading<Result> reading) {
-  Status status = alarms_->CheckRead();
+  Status status = CheckReadable();
   if (status.ok() && !serializable) status = CheckVoting();
   if (!status.ok()) {
     reading.done(std::move(status), {});

@@ -18,7 +18,7 @@ void RevisionApi::Raise(raftkvpb::RaiseRequest request, const RequestContext& co
          {});
     return;
   }
-  if (Status status = alarms_->CheckWrite(); !status.ok()) {
+  if (Status status = path_->CheckWritable(); !status.ok()) {
     done(std::move(status), {});
     return;
   }
@@ -30,8 +30,16 @@ void RevisionApi::Raise(raftkvpb::RaiseRequest request, const RequestContext& co
 
 void RevisionApi::Copy(raftkvpb::CopyRequest request, const RequestContext& context,
                        Done<etcdserverpb::CompactionResponse> done) {
+  Admission::Growth growth{.leases = static_cast<uint64_t>(request.leases_size())};
+  const auto add_puts = [&growth](const raftkvpb::CopiedRevision& revision) {
+    for (const raftkvpb::CopiedChange& change : revision.changes())
+      if (change.version() != 0) growth.AddVersionOf(change.key());
+  };
+  add_puts(request.part_changes());
+  std::ranges::for_each(request.revisions(), add_puts);
   Status status = store::ValidateCopy(request);
-  if (status.ok()) status = alarms_->CheckWrite();
+  if (status.ok()) status = path_->CheckWritable();
+  if (status.ok()) status = path_->Admit(growth, context);
   if (!status.ok()) {
     done(std::move(status), {});
     return;

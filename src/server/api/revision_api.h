@@ -3,7 +3,6 @@
 
 #include "common/ids/shared_history.h"
 #include "revisions.pb.h"
-#include "server/api/alarms.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
 #include "store/kv_store.h"
@@ -14,9 +13,8 @@ namespace raftkv::server {
 class RevisionApi {
  public:
   // Keeps the pointers, which must outlive this object.
-  RevisionApi(RequestPath* path, const Alarms* alarms, const store::KvStore* store,
-              const SharedHistory* history)
-      : path_(path), alarms_(alarms), store_(store), history_(history) {}
+  RevisionApi(RequestPath* path, const store::KvStore* store, const SharedHistory* history)
+      : path_(path), store_(store), history_(history) {}
 
   void Raise(raftkvpb::RaiseRequest request, const RequestContext& context,
              Done<etcdserverpb::CompactionResponse> done);
@@ -32,7 +30,6 @@ class RevisionApi {
 
  private:
   RequestPath* const path_;
-  const Alarms* const alarms_;
   const store::KvStore* const store_;
   const SharedHistory* const history_;
 };

@@ -1,13 +1,17 @@
 // Says which calls a stuck member still serves, and how it refuses the others.
 #pragma once
 
+#include <concepts>
+
 #include "activity.pb.h"
-#include "server/admission/state_growth.h"
 #include "server/api/request_context.h"
 #include "server/health/health.h"
 #include "store/validate.h"
 
 namespace raftkv::server {
+
+template <typename Request, typename... Requests>
+constexpr bool kIsOneOf = (std::same_as<Request, Requests> || ...);
 
 // A member that is cut off can't tell whether others serve. So it sends away only the clients that
 // keep trying, and lets the rest wait for a leader.

@@ -212,7 +212,7 @@ void WatchApi::CloseUnservableStreams(WatchHub* hub) {
     hub->CloseThoseThatRequireLeader(ErrNoLeader());
   }
   // Clients switch to another member only on kUnavailable.
-  if (Status status = parts_.alarms->CheckRead(); !status.ok()) {
+  if (Status status = parts_.path->CheckReadable(); !status.ok()) {
     hub->CloseAll({Code::kUnavailable, status.message()});
   }
 }

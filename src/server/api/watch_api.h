@@ -9,7 +9,6 @@
 
 #include "common/worker_pool.h"
 #include "rpc.pb.h"
-#include "server/api/alarms.h"
 #include "server/api/gate.h"
 #include "server/api/leader_loss.h"
 #include "server/api/methods.h"
@@ -28,7 +27,6 @@ class WatchApi final {
   struct Parts {
     RequestPath* path = nullptr;
     const Gate* gate = nullptr;
-    const Alarms* alarms = nullptr;
     store::KvStore* store = nullptr;  // nothing is applied to it yet
     RaftAccess* raft_loop = nullptr;
     WorkerPool* readers = nullptr;

@@ -134,7 +134,6 @@ class MethodServer::UnaryCall final : public RequestCall {
   using RequestCall::RequestCall;
   ~UnaryCall() override { loop_->CancelTimer(memory_timer_); }
 
-  bool Write(const Message&) override { return false; }
   void OnFinish(const Status& status, AnyResponse* response) override {
     status_ = status;
     if (status.ok()) {

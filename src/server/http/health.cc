@@ -59,7 +59,7 @@ Status ReadAsClientsDo(NodeApi* api) {
 
 // Returns the checks that tell whether this node can serve clients.
 std::vector<HealthCheck> ReadyChecks(NodeApi* api) {
-  return {{"data_corruption", [api] { return api->alarms().CheckRead(); }},
+  return {{"data_corruption", [api] { return api->path().CheckReadable(); }},
           {"serializable_read", [api] { return ReadAsClientsDo(api); }},
           {"linearizable_read", [api] { return CheckReadyAndNotSlow(api); }},
           {"non_learner", [api] {
@@ -79,7 +79,8 @@ bool IsExcluded(const httplib::Request& request, const std::string& name) {
 // Returns whether a failure is an error of the REST API, and not etcd's lines. Programs that were
 // written for the HTTP port expect that of /readyz.
 bool WantsRestError(const httplib::Request& request) {
-  return request.path == "/readyz" && !request.has_param("verbose") && !CameToClientPort(request);
+  return request.path == "/readyz" && !request.has_param("verbose") &&
+         !CurrentExchange().request->origin.at_client_port;
 }
 
 void AnswerChecks(const std::vector<HealthCheck>& checks, bool serves_rest,
@@ -116,8 +117,8 @@ void AddCheckRoutes(httplib::Server* server, const std::string& path,
 
 // Returns the reason that etcd's /health gives, or "" if the node is healthy.
 std::string WhyUnhealthy(const httplib::Request& request, NodeApi* api) {
-  if (!api->alarms().CheckWrite().ok() && !IsExcluded(request, "CORRUPT")) return "ALARM CORRUPT";
-  if (api->alarms().lacks_space() && !IsExcluded(request, "NOSPACE")) return "ALARM NOSPACE";
+  if (!api->path().CheckWritable().ok() && !IsExcluded(request, "CORRUPT")) return "ALARM CORRUPT";
+  if (api->path().lacks_space() && !IsExcluded(request, "NOSPACE")) return "ALARM NOSPACE";
   if (request.get_param_value("serializable") == "true") return "";
   const Status ready = AwaitReady(api);
   if (ready.ok()) return "";

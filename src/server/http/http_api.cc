@@ -41,21 +41,13 @@ void SendError(httplib::Response& response, const Status& status) {
   SendError(response, RefusalOf(status));
 }
 
-// For requests without a session.
-RequestContext CallerOf(const httplib::Request& request) {
-  RequestContext context;
-  context.client = ConnectionOf(*CurrentExchange().request);
-  context.credentials = CredentialsOf(request);
-  return context;
-}
-
 StatusOr<RequestContext> ReadContext(const httplib::Request& request) {
   const auto field = [&request](const char* name) -> std::optional<std::string_view> {
     const auto it = request.headers.find(name);
     if (it == request.headers.end()) return std::nullopt;
     return it->second;
   };
-  RequestContext context = CallerOf(request);
+  RequestContext context = CallerOf(*CurrentExchange().request);
   context.write_place = CurrentExchange().request->write_place;
   RAFTKV_ASSIGN_OR_RETURN(context.session,
                           ReadSession(field("X-Raftkv-Client"), field("X-Raftkv-Sequence")));
@@ -114,11 +106,12 @@ void KeyHandlers::Get(const httplib::Request& request, httplib::Response& respon
   if (target->path == "/v1/kv" || target->path == "/v1/kv/") {
     status = ListKeys(methods_, *target, response);
   } else if (target->path == kDecodePath) {
-    const StatusOr<std::string> decoded = DecodeKey(*methods_, *target, CallerOf(request));
+    const StatusOr<std::string> decoded =
+        DecodeKey(*methods_, *target, CallerOf(*CurrentExchange().request));
     status = decoded.status();
     if (decoded.ok()) response.set_content(*decoded, "application/json");
   } else if (target->path.starts_with(kKeyPrefix)) {
-    status = GetKey(*target, KeyOf(*target), CallerOf(request), response);
+    status = GetKey(*target, KeyOf(*target), CallerOf(*CurrentExchange().request), response);
   } else {
     return SendError(response, {404, "not_found", "no such path; see /v1/kv/{key}"});
   }

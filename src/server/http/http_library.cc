@@ -7,12 +7,6 @@
 namespace raftkv::server {
 namespace {
 
-// Headers that only this file sets.
-constexpr char kTokenHeader[] = "X-Raftkv-Own-Token";
-constexpr char kNameHeader[] = "X-Raftkv-Own-Name";
-constexpr char kAddressHeader[] = "X-Raftkv-Own-Address";
-constexpr char kPortHeader[] = "X-Raftkv-Own-Port";
-
 thread_local HttpExchange* current_exchange = nullptr;
 
 // One request in memory, and room for its answer.
@@ -105,31 +99,11 @@ HttpAnswer HttpLibrary::Answer(const HttpRequest& request) {
   HttpExchange exchange{&request};
   current_exchange = &exchange;
   MemoryStream stream(Render(request));
-  Process(stream, [&request](httplib::Request& parsed) {
-    const Credentials credentials = server::CredentialsOf(request);
-    const std::string port = request.origin.at_client_port ? "client" : "other";
-    // The client may have sent such headers too.
-    for (const auto& [name, value] :
-         {std::pair(kTokenHeader, credentials.token),
-          std::pair(kNameHeader, credentials.certificate_name),
-          std::pair(kAddressHeader, credentials.address), std::pair(kPortHeader, port)}) {
-      parsed.headers.erase(name);
-      parsed.headers.emplace(name, value);
-    }
-  });
+  Process(stream, [](httplib::Request&) {});
   current_exchange = nullptr;
   return exchange.answer ? *std::move(exchange.answer) : ReadAnswer(stream.TakeOutput());
 }
 
 HttpExchange& CurrentExchange() { return *current_exchange; }
-
-Credentials CredentialsOf(const httplib::Request& request) {
-  return {request.get_header_value(kTokenHeader), request.get_header_value(kNameHeader),
-          request.get_header_value(kAddressHeader)};
-}
-
-bool CameToClientPort(const httplib::Request& request) {
-  return request.get_header_value(kPortHeader) == "client";
-}
 
 }  // namespace raftkv::server

@@ -16,7 +16,7 @@ namespace raftkv::server {
 // request, and gives each connection a thread for as long as the client likes. Routes and handlers
 // are set as the library documents it.
 //
-// Handlers learn who the client is by CredentialsOf.
+// Handlers learn who the client is from CurrentExchange.
 class HttpLibrary : public httplib::Server {
  public:
   // Returns the answer to a request. Several threads may call this at once.
@@ -36,11 +36,5 @@ struct HttpExchange {
 
 // Returns the exchange that this thread answers. Only handlers may call this.
 HttpExchange& CurrentExchange();
-
-// Returns what the client has sent to say who it is, like CredentialsOf for an HttpRequest.
-Credentials CredentialsOf(const httplib::Request& request);
-
-// Returns HttpOrigin::at_client_port.
-bool CameToClientPort(const httplib::Request& request);
 
 }  // namespace raftkv::server

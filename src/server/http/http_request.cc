@@ -58,11 +58,11 @@ const std::string* HttpRequest::Header(std::string_view name) const {
   return nullptr;
 }
 
-std::shared_ptr<ClientConnection> ConnectionOf(const HttpRequest& request) {
+RequestContext CallerOf(const HttpRequest& request) {
   const std::string* const agent = request.Header("user-agent");
   if (request.origin.client != nullptr)
     request.origin.client->NameProgram(agent != nullptr ? *agent : std::string_view());
-  return request.origin.client;
+  return {{.client = request.origin.client, .credentials = CredentialsOf(request)}};
 }
 
 Credentials CredentialsOf(const HttpRequest& request) {

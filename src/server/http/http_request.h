@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "server/activity/client_connection.h"
+#include "server/api/request_context.h"
 #include "server/auth/credentials.h"
 
 namespace raftkv::server {
@@ -55,8 +56,8 @@ struct HttpRequest {
 // Grpc-Metadata-Token, and the name in its certificate. A browser can't set those headers for a
 // WebSocket, so there the token may also be offered as a protocol: "Bearer, TOKEN".
 Credentials CredentialsOf(const HttpRequest& request);
-// Returns what RequestContext::client needs.
-std::shared_ptr<ClientConnection> ConnectionOf(const HttpRequest& request);
+// Returns the context of a call for this client, with its connection and credentials.
+RequestContext CallerOf(const HttpRequest& request);
 
 // Tells a client why its request is refused.
 struct HttpRefusal {

@@ -162,8 +162,7 @@ class HttpWatch : public std::enable_shared_from_this<HttpWatch> {
   HttpWatch(NodeApi* api, WatchQuery query, const HttpRequest& request,
             HttpStream::OnPiece on_piece)
       : api_(api), query_(std::move(query)), on_piece_(std::move(on_piece)) {
-    context_.client = ConnectionOf(request);
-    context_.credentials = CredentialsOf(request);
+    context_ = CallerOf(request);
   }
 
   void Start() {

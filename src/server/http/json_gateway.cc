@@ -55,7 +55,6 @@ class JsonCall final : public ServerCall {
     malformed_ = ParseJsonRequest(body_->empty() ? "{}" : *body_, request, &memory);
     return malformed_.ok();
   }
-  bool Write(const Message&) override { return false; }
   void OnFinish(const Status& status, AnyResponse* response) override {
     const Status result = malformed_.ok() ? status : malformed_;
     result_.set_value(result.ok() ? AnswerLater(response)

@@ -61,10 +61,8 @@ Status ListKeys(const Methods* methods, const Target& target, httplib::Response&
   RAFTKV_ASSIGN_OR_RETURN(etcdserverpb::RangeRequest range, ParseListQuery(target));
   const auto to_json = std::bind_front(ListJson, /*with_values=*/!range.keys_only());
   HttpExchange& exchange = CurrentExchange();
-  RequestContext context;
-  context.credentials = CredentialsOf(*exchange.request);
+  RequestContext context = CallerOf(*exchange.request);
   context.client_left = exchange.request->client_left.get();
-  context.client = ConnectionOf(*exchange.request);
   RangePages pages(methods, std::move(range), std::move(context));
   RAFTKV_ASSIGN_OR_RETURN(const RangePages::Page first, pages.First());
   const std::string revision = std::to_string(first.header().revision());

@@ -21,7 +21,6 @@ class RelayedCall final : public ServerCall {
   bool Read(google::protobuf::Message* request) override {
     return request->ParseFromString(request_);
   }
-  bool Write(const google::protobuf::Message& /*response*/) override { return false; }
 
  private:
   void OnFinish(const Status& status, AnyResponse* response) override {

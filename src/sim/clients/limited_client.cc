@@ -75,7 +75,7 @@ void LimitedClient::LimitRate(const Round& round) {
 // As a crowd of connections does, for a moment.
 void LimitedClient::TakeMemory(Host* host) {
   hosts_.On(host, rng_.Below(kSecond), [host, for_us = rng_.Below(300 * kMillisecond)] {
-    MemoryBudget* const memory = &host->node.services().memory();
+    MemoryBudget* const memory = &host->node.memory();
     const auto bytes = static_cast<int64_t>(memory->limit_bytes());
     memory->Add(MemoryBudget::kClients, bytes);
     host->Later(for_us, [memory, bytes] { memory->Add(MemoryBudget::kClients, -bytes); });

@@ -60,7 +60,6 @@ class FrontEnd::UnaryCall final : public server::ServerCall {
   bool Read(google::protobuf::Message* request) override {
     return memory.Parse(asked.body, request);
   }
-  bool Write(const google::protobuf::Message&) override { return false; }
 
   const ClientCall asked;
   const uint64_t arrival;
@@ -71,7 +70,7 @@ class FrontEnd::UnaryCall final : public server::ServerCall {
     Answer answer{.request = asked.request, .status = status};
     const bool is_damage = status.code() == Code::kIoError || status.code() == Code::kCorruption;
     // The alarm CORRUPT has that code too.
-    if (is_damage && front_->services_->alarms.CheckWrite().ok()) front_->read_failure_ = status;
+    if (is_damage && front_->services_->path.CheckWritable().ok()) front_->read_failure_ = status;
     // The memory of a list counts until a slow client has read it.
     const auto kind = status.ok() && response->is_counted() ? SimWorkers::kSlow : SimWorkers::kLoop;
     const auto message =

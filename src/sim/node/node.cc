@@ -115,14 +115,16 @@ Status SimNode::Recover(Process* process) {
   state.hard_state.commit = process->commit_note.commit();
   server::ReplicaOptions replica = options_.replica;
   replica.election_ticks = raft.election_ticks;
+  process->memory.SetLimit(options_.memory_bytes, /*cache_bytes=*/0, /*lasting_bytes=*/0);
+  replica.memory = &process->memory;
   process->replica = std::make_unique<server::Replica>(
       replica, std::make_unique<raft::Core>(raft, state, *recovered.log_store, Rng(rng_.Next())),
       recovered.summary, static_cast<server::ReplicaIo*>(this));
-  process->services =
-      std::make_unique<Services>(this, process->replica.get(), recovered.kv_store.get(),
-                                 rng_.Next(), [this](NodeId to, const peer::v1::Frame& frame) {
-                                   process_->outbox.push_back({id_, to, frame});
-                                 });
+  process->services = std::make_unique<Services>(this, &process->memory, process->replica.get(),
+                                                 recovered.kv_store.get(), rng_.Next(),
+                                                 [this](NodeId to, const peer::v1::Frame& frame) {
+                                                   process_->outbox.push_back({id_, to, frame});
+                                                 });
   return Status::Ok();
 }
 

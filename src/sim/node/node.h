@@ -229,6 +229,7 @@ class SimNode : private server::ReplicaIo {
   void ReportApplied();
   bool HasBackgroundWork() const { return env_.HasWork(); }
   void RunBackgroundWork();
+  MemoryBudget& memory() { return process_->memory; }
   Services& services() { return *process_->services; }
 
   void FlushKv();
@@ -253,6 +254,9 @@ class SimNode : private server::ReplicaIo {
     std::unique_ptr<store::Engine>& engine = directory->engine;
     datadir::Recovered& recovered = directory->recovered;
     wal::CommitNote commit_note;
+    // The process holds just what its clients are counted with.
+    MemoryBudget memory{kUsualMachineBytes, 0,
+                        [this] { return memory.used(MemoryBudget::kClients); }};
     std::unique_ptr<server::Replica> replica;
     std::deque<raft::AppendTask> log_queue;
     std::deque<std::variant<store::ApplyBatch, Switch>> apply_queue;

@@ -70,7 +70,7 @@ AdmissionCounts SimNode::admission_counts() const {
   counts.calls_delayed += all.calls_delayed();
   counts.scans_begun_again += all.scan_stats().begun_again;
   for (size_t limit = 0; limit < counts.refused.size(); ++limit)
-    counts.refused[limit] += all.memory().refusals().count(static_cast<Limit>(limit));
+    counts.refused[limit] += process_->memory.refusals().count(static_cast<Limit>(limit));
   return counts;
 }
 

@@ -10,18 +10,6 @@
 #include "store/records/command.h"
 
 namespace raftkv::sim {
-namespace {
-
-// The process holds just what its clients are counted with.
-std::unique_ptr<MemoryBudget> NewBudget(uint64_t limit_bytes) {
-  const auto self = std::make_shared<const MemoryBudget*>();
-  auto budget = std::make_unique<MemoryBudget>(
-      limit_bytes, /*cache_bytes=*/0, [self] { return (*self)->used(MemoryBudget::kClients); });
-  *self = budget.get();
-  return budget;
-}
-
-}  // namespace
 
 void AdmissionCounts::Add(const AdmissionCounts& other) {
   writes_delayed += other.writes_delayed;
@@ -30,25 +18,19 @@ void AdmissionCounts::Add(const AdmissionCounts& other) {
   for (size_t i = 0; i < refused.size(); ++i) refused[i] += other.refused[i];
 }
 
-Services::Services(SimNode* node, const server::Replica* replica, store::KvStore* store,
-                   uint64_t seed, std::function<void(NodeId, const peer::v1::Frame&)> send)
-    : Services(NewBudget(node->options().memory_bytes), node, replica, store, seed,
-               std::move(send)) {}
-
-Services::Services(std::unique_ptr<MemoryBudget> memory, SimNode* node,
-                   const server::Replica* replica, store::KvStore* store, uint64_t seed,
+Services::Services(SimNode* node, MemoryBudget* memory, const server::Replica* replica,
+                   store::KvStore* store, uint64_t seed,
                    std::function<void(NodeId, const peer::v1::Frame&)> send)
     : RaftAccess(node->options().requests,
-                 std::chrono::microseconds(node->options().request_timeout_us), memory.get()),
+                 std::chrono::microseconds(node->options().request_timeout_us), memory),
       node_(node),
       replica_(replica),
       store_(store),
-      memory_(std::move(memory)),
       workers_(node->env(), seed),
       front_(&workers_, node->options().clients),
-      lanes_(std::make_unique<server::ReadLanes>(&readers_, node->options().scans, memory_.get())),
+      lanes_(std::make_unique<server::ReadLanes>(&readers_, node->options().scans, memory)),
       leases_(node->options().lease, store, this,
-              {.read_only = [this] { return !clients_->alarms.CheckWrite().ok(); },
+              {.read_only = [this] { return !clients_->path.CheckWritable().ok(); },
                .look_for_leader = [this] { clients_->leases.LookForLeader(); },
                .send = std::move(send),
                .last_expiry_cost = [] { return std::chrono::microseconds(100); }}) {
@@ -61,10 +43,10 @@ Services::Services(std::unique_ptr<MemoryBudget> memory, SimNode* node,
                                       .readers = &readers_,
                                       .lanes = lanes_.get(),
                                       .logins = &logins_,
-                                      .memory = memory_.get(),
+                                      .memory = memory,
                                       .watch = node->options().watch};
   parts.has_replayed_rights = [this] { return has_replayed() && !store_->applied().awaits_raise; };
-  parts.watch.memory = memory_.get();
+  parts.watch.memory = memory;
   clients_ = std::make_unique<server::ClientServices>(
       flags, server::MemberIdentity{SimNode::kCluster, node->id()}, parts);
   clients_->methods = server::MakeMethods(clients_.get(), {});

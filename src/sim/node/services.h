@@ -31,7 +31,8 @@ struct AdmissionCounts {
 class Services final : public server::RaftAccess {
  public:
   // Nothing has been applied to `store` yet. `send` takes the frames about leases.
-  Services(SimNode* node, const server::Replica* replica, store::KvStore* store, uint64_t seed,
+  Services(SimNode* node, MemoryBudget* memory, const server::Replica* replica,
+           store::KvStore* store, uint64_t seed,
            std::function<void(NodeId, const peer::v1::Frame&)> send);
   // Drops all calls, as the end of the process does.
   ~Services() override;
@@ -54,7 +55,6 @@ class Services final : public server::RaftAccess {
   uint32_t feature_level() const override;
   bool serves_clients() const override;
 
-  MemoryBudget& memory() { return *memory_; }
   SimWorkers& workers() { return workers_; }
   FrontEnd& front() { return front_; }
   server::LeaseLoop& leases() { return leases_; }
@@ -63,10 +63,6 @@ class Services final : public server::RaftAccess {
   uint64_t calls_delayed() const { return clients_->admission.delayed_calls(); }
 
  private:
-  Services(std::unique_ptr<MemoryBudget> memory, SimNode* node, const server::Replica* replica,
-           store::KvStore* store, uint64_t seed,
-           std::function<void(NodeId, const peer::v1::Frame&)> send);
-
   void Pass(server::ReplicaWrite&& write) override;
   void Pass(server::ReplicaRead&& read) override;
   void Pass(ReplayWaiter&& waiter) override;
@@ -76,7 +72,6 @@ class Services final : public server::RaftAccess {
   SimNode* const node_;
   const server::Replica* const replica_;
   store::KvStore* const store_;
-  const std::unique_ptr<MemoryBudget> memory_;
   SimWorkers workers_;
   FrontEnd front_;
   WorkerPool readers_{1, "readers"};

@@ -17,17 +17,6 @@ namespace raftkv::store {
 
 namespace {
 
-// Adds the puts of all branches.
-void ListPuts(const etcdserverpb::TxnRequest& request,
-              std::vector<const etcdserverpb::PutRequest*>* puts) {
-  for (const auto* branch : {&request.success(), &request.failure()}) {
-    for (const etcdserverpb::RequestOp& op : *branch) {
-      if (op.has_request_put()) puts->push_back(&op.request_put());
-      if (op.has_request_txn()) ListPuts(op.request_txn(), puts);
-    }
-  }
-}
-
 StatusOr<KeysAndBytes> ChangeByPut(MvccView* view, const ReadBounds& bounds,
                                    const etcdserverpb::PutRequest& request) {
   if (request.ignore_value()) return KeysAndBytes();
@@ -55,9 +44,8 @@ void AddMostGrowth(const etcdserverpb::PutRequest& request, PrefixChanges* growt
 }
 
 void AddMostGrowth(const etcdserverpb::TxnRequest& request, PrefixChanges* growth) {
-  std::vector<const etcdserverpb::PutRequest*> puts;
-  ListPuts(request, &puts);
-  for (const etcdserverpb::PutRequest* put : puts) AddMostGrowth(*put, growth);
+  ForEachPut(request,
+             [growth](const etcdserverpb::PutRequest& put) { AddMostGrowth(put, growth); });
 }
 
 Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::PutRequest& request,
@@ -101,7 +89,7 @@ Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::T
 Status AddGrowthOfAllPuts(MvccView* view, const ReadBounds& bounds,
                           const etcdserverpb::TxnRequest& request, PrefixChanges* growth) {
   std::vector<const etcdserverpb::PutRequest*> puts;
-  ListPuts(request, &puts);
+  ForEachPut(request, [&puts](const etcdserverpb::PutRequest& put) { puts.push_back(&put); });
   for (const etcdserverpb::PutRequest* put : puts) {
     RAFTKV_ASSIGN_OR_RETURN(const KeysAndBytes change, ChangeByPut(view, bounds, *put));
     if (change.bytes > 0) growth->Add(put->key(), change);

@@ -12,6 +12,16 @@
 
 namespace raftkv::store {
 
+// Calls `visit` for the puts of all branches.
+void ForEachPut(const etcdserverpb::TxnRequest& request, const auto& visit) {
+  for (const auto* branch : {&request.success(), &request.failure()}) {
+    for (const etcdserverpb::RequestOp& op : *branch) {
+      if (op.has_request_put()) visit(op.request_put());
+      if (op.has_request_txn()) ForEachPut(op.request_txn(), visit);
+    }
+  }
+}
+
 // Adds the most that a request can add in any state, as if each of its puts made a new key.
 void AddMostGrowth(const etcdserverpb::PutRequest& request, PrefixChanges* growth);
 void AddMostGrowth(const etcdserverpb::TxnRequest& request, PrefixChanges* growth);

@@ -3,6 +3,7 @@
 import grpc
 import pytest
 from harness import auth
+from harness.client import error_of, rpc
 from harness.lease import Leases, Renewals
 from harness.tools import raftkvctl, run_raftkvctl
 from harness.wait import wait_until
@@ -48,6 +49,29 @@ def test_the_log_a_metric_and_doctor_name_the_limit_and_its_holder(make_cluster,
     assert node.metric(f'raftkv_limit_holder{{address="127.0.0.1",limit="{limit}"}}') == 1
     told_to_user = doctor(node, f"--user=u:{auth.PASSWORD}")
     assert f"at the limit '{limit}'" in told_to_user and "held the most" not in told_to_user
+
+
+def test_too_many_hashes_at_once_are_refused_at_a_named_limit(make_cluster):
+    node = make_cluster(1).start().nodes[0]
+    for number in range(20):
+        node.client.put(b"%d" % number, bytes(1_000_000))
+    hash_kv = node.client.channel.unary_unary("/etcdserverpb.Maintenance/HashKV")
+    calls = [hash_kv.future(b"", timeout=50, metadata=node.client.metadata) for _ in range(200)]
+    refused = sum("too many hashes at once" in str(call.exception()) for call in calls)
+    assert 0 < refused == node.metric('raftkv_refusals_total{limit="maintenance"}')
+
+
+def test_a_sessions_retry_gets_its_lease_although_the_store_is_full(make_cluster):
+    client = make_cluster(1).start().nodes[0].client
+
+    def grant(sequence):
+        return client.call(rpc.LeaseStub(client.channel).LeaseGrant, rpc.LeaseGrantRequest(TTL=600),
+                           session=("holder", sequence))
+
+    first = grant(1)
+    client.invoke("Maintenance/Alarm", action="ACTIVATE", alarm="NOSPACE", memberID=first.header.member_id)
+    assert grant(1).ID == first.ID
+    assert "database space exceeded" in error_of(grant, 2)[1]
 
 
 def test_renewals_before_a_forbidden_one_get_their_responses(make_cluster):

@@ -10,6 +10,8 @@ import pytest
 from bulk import insist, load_keys, nested_txn, put_op, send_txn
 from harness.client import Client, RpcFailed, attempt, op_put, op_range, prefix_end
 from harness.lease import Leases
+from harness.messages import message
+from harness.services import Service
 from harness.tools import raftkvctl
 from harness.wait import wait_until
 from harness.watch import WatchStream
@@ -97,6 +99,32 @@ def test_more_long_keys_than_a_merge_could_hold_are_refused(make_cluster, key_by
     node.client.invoke("Maintenance/Defragment", 120)
     wait_until(lambda: attempt(put, 0), "long keys are taken again")
     assert_peak_below(node)
+
+
+def test_a_migration_is_held_to_the_same_limits_as_puts(make_cluster):
+    node = limited_node(make_cluster).start().wait_ready()
+
+    def copy(after, key):
+        change = dict(key=key, value=b"v", version=after, create_revision=2)
+        request = message("raftkvpb.CopyRequest")(source=1, after=after,
+                                                  revisions=[dict(revision=after + 1, changes=[change])])
+        insist(node.client.raw, "/raftkvpb.Revisions/Copy", request.SerializeToString(), 60)
+
+    with pytest.raises(RpcFailed, match="no room for more versions of keys"):
+        for revision in range(1, 600):
+            copy(revision, RANDOM[:1_000_000])
+    node.client.invoke("Maintenance/Alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)
+    with pytest.raises(RpcFailed, match="database space exceeded"):
+        copy(revision, b"short")
+    assert_peak_below(node)
+
+
+def test_a_stream_of_one_large_value_needs_no_room_for_json(make_cluster):
+    node = limited_node(make_cluster, limit=64 << 20).start().wait_ready()
+    for _ in range(10):
+        insist(node.client.put, b"k", RANDOM)
+    pages = Service(node.client, "etcdserverpb.KV").stream("RangeStream", key=b"k")
+    assert [page.range_response.kvs[0].value for page in pages] == [RANDOM]
 
 
 class Mix:

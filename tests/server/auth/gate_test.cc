@@ -647,10 +647,8 @@ class BareGateTest : public GateTest {
       R"(members { ID: 1 name: "n" peerURLs: "p" clientURLs: "c" })";
   static constexpr char kLimitedList[] = R"(members { ID: 1 clientURLs: "c" })";
 
-  const Alarms alarms_{&node_.store()};
   Admission admission_{&node_.store(), StandaloneBudget(), nullptr};
-  RequestPath path_{{},      &alarms_,  &node_.store(), &admission_, &node_.loop(),
-                    nullptr, &readers_, &lanes_};
+  RequestPath path_{{}, &node_.store(), &admission_, &node_.loop(), nullptr, &readers_, &lanes_};
   std::unique_ptr<AuditLog> audit_;
   std::optional<Gate> gate_;
   std::function<void()> meanwhile_;

@@ -16,6 +16,7 @@ namespace raftkv::server {
 Methods MakeMethods(ClientServices* clients, const OperatorServices& operators) {
   namespace pb = etcdserverpb;
   using enum CallClass;
+  using rights::Change;
   constexpr bool kStreams = true;
   constexpr unsigned kAtLeader = kRelayed | kLatestRights;
   constexpr unsigned kAtAnyTime = kWhileStuck | kBeforeReplay;
@@ -120,26 +121,34 @@ Methods MakeMethods(ClientServices* clients, const OperatorServices& operators) 
                        &AuthApi::UserGet),
       m.Unary<RootOnly>({"/etcdserverpb.Auth/UserList", kInspect, {"auth/user/list"}}, &c.auth,
                         &AuthApi::UserList),
-      m.Unary<RootOnly>({"/etcdserverpb.Auth/UserDelete", kManage, {"auth/user/delete"}}, &c.auth,
-                        &AuthApi::UserDelete),
+      m.Unary<RootOnly>(
+          {"/etcdserverpb.Auth/UserDelete", kManage, {"auth/user/delete"}}, &c.auth,
+          &AuthApi::Forward<&Change::mutable_user_delete, pb::AuthUserDeleteResponse>),
       m.Unary<RootOnly>({"/etcdserverpb.Auth/UserChangePassword", kManage, {"auth/user/changepw"}},
                         &c.auth, &AuthApi::UserChangePassword),
-      m.Unary<RootOnly>({"/etcdserverpb.Auth/UserGrantRole", kManage, {"auth/user/grant"}}, &c.auth,
-                        &AuthApi::UserGrantRole),
-      m.Unary<RootOnly>({"/etcdserverpb.Auth/UserRevokeRole", kManage, {"auth/user/revoke"}},
-                        &c.auth, &AuthApi::UserRevokeRole),
+      m.Unary<RootOnly>(
+          {"/etcdserverpb.Auth/UserGrantRole", kManage, {"auth/user/grant"}}, &c.auth,
+          &AuthApi::Forward<&Change::mutable_user_grant_role, pb::AuthUserGrantRoleResponse>),
+      m.Unary<RootOnly>(
+          {"/etcdserverpb.Auth/UserRevokeRole", kManage, {"auth/user/revoke"}}, &c.auth,
+          &AuthApi::Forward<&Change::mutable_user_revoke_role, pb::AuthUserRevokeRoleResponse>),
       m.Unary<RootOnly>({"/etcdserverpb.Auth/RoleAdd", kManage, {"auth/role/add"}}, &c.auth,
-                        &AuthApi::RoleAdd),
+                        &AuthApi::Forward<&Change::mutable_role_add, pb::AuthRoleAddResponse>),
       m.Unary<OwnRole>({"/etcdserverpb.Auth/RoleGet", kInspect, {"auth/role/get"}}, &c.auth,
                        &AuthApi::RoleGet),
       m.Unary<RootOnly>({"/etcdserverpb.Auth/RoleList", kInspect, {"auth/role/list"}}, &c.auth,
                         &AuthApi::RoleList),
-      m.Unary<RootOnly>({"/etcdserverpb.Auth/RoleDelete", kManage, {"auth/role/delete"}}, &c.auth,
-                        &AuthApi::RoleDelete),
+      m.Unary<RootOnly>(
+          {"/etcdserverpb.Auth/RoleDelete", kManage, {"auth/role/delete"}}, &c.auth,
+          &AuthApi::Forward<&Change::mutable_role_delete, pb::AuthRoleDeleteResponse>),
       m.Unary<RootOnly>({"/etcdserverpb.Auth/RoleGrantPermission", kManage, {"auth/role/grant"}},
-                        &c.auth, &AuthApi::RoleGrantPermission),
+                        &c.auth,
+                        &AuthApi::Forward<&Change::mutable_role_grant_permission,
+                                          pb::AuthRoleGrantPermissionResponse>),
       m.Unary<RootOnly>({"/etcdserverpb.Auth/RoleRevokePermission", kManage, {"auth/role/revoke"}},
-                        &c.auth, &AuthApi::RoleRevokePermission),
+                        &c.auth,
+                        &AuthApi::Forward<&Change::mutable_role_revoke_permission,
+                                          pb::AuthRoleRevokePermissionResponse>),
 
       m.Unary<AnyUser>({"/raftkvpb.Monitor/Report",
                         kProbe,

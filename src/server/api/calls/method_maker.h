@@ -3,7 +3,6 @@
 #pragma once
 
 #include "server/admission/field_checks.h"
-#include "server/admission/state_growth.h"
 #include "server/api/client_services.h"
 #include "server/api/stuck_calls.h"
 
@@ -18,21 +17,14 @@ class MethodMaker {
   Method Unary(CallSpec spec, Api* api,
                void (Api::*serve)(Request, const RequestContext&, Done<Result>)) const {
     spec.rules = &kRulesOf<Request, Right>;
-    const auto admit_and_serve = [admission = &services_->admission, api, serve](
-                                     Request request, const RequestContext& context,
-                                     Done<Result> done) {
-      if (Status room = AdmitGrowth(request, context, admission); !room.ok())
-        return done(std::move(room), {});
-      (api->*serve)(std::move(request), context, std::move(done));
-    };
     Method method = Declare(spec, /*streams=*/false);
     method.serve = [s = services_, spec, counts = services_->calls.Add(spec.path, "unary"),
-                    admit_and_serve](ServerCall* call) {
+                    serve = std::bind_front(serve, api)](ServerCall* call) {
       call->timer.Start(counts);
       Request request;
       if (const Status status = Take(s, spec, call, &request); !status.ok())
         return call->Finish(status, nullptr);
-      s->gate.Pass<Result>(call, spec, std::move(request), admit_and_serve);
+      s->gate.Pass<Result>(call, spec, std::move(request), serve);
     };
     return method;
   }

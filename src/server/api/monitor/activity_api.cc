@@ -55,8 +55,7 @@ void ActivityApi::Recent(raftkvpb::RecentRequest request, const RequestContext& 
 raftkvpb::RecentResponse ActivityApi::OwnPart(const raftkvpb::RecentRequest& request) {
   using Request = raftkvpb::RecentRequest;
   raftkvpb::RecentResponse response;
-  parts_.path->FillHeader(response.mutable_header());
-  response.mutable_header()->set_revision(parts_.store->revision());
+  parts_.path->FillCurrentHeader(response.mutable_header());
   response.set_time_ms(NowMs());
   if (request.subject() == Request::EVENTS && parts_.journal != nullptr) {
     for (const auto& event : parts_.journal->Since(request.since_ms())) AddEvent(event, &response);

@@ -63,8 +63,7 @@ void RulesApi::Quotas(raftkvpb::QuotasRequest request, const RequestContext& /*c
                       Done<raftkvpb::QuotasResponse> done) {
   const auto respond = [this, done](std::vector<raftkvpb::QuotaUse> quotas) {
     raftkvpb::QuotasResponse response;
-    path_->FillHeader(response.mutable_header());
-    response.mutable_header()->set_revision(store_->revision());
+    path_->FillCurrentHeader(response.mutable_header());
     for (raftkvpb::QuotaUse& quota : quotas) *response.add_quotas() = std::move(quota);
     done(Status::Ok(), std::move(response));
   };

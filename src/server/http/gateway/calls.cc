@@ -83,6 +83,7 @@ class GatewayCall final : public HttpStream {
       : api_(api),
         method_(method),
         described_(method.serve_stream ? DescriptorOf(method) : nullptr),
+        holder_(request.origin.holder()),
         client_left_(request.client_left),
         answers_(std::make_shared<AnswerQueue>(
             std::move(on_piece), described_ ? described_->server_streaming() : method.streams)) {
@@ -91,7 +92,7 @@ class GatewayCall final : public HttpStream {
       answers_->End(context.status());
       return;
     }
-    memory_.SetHolder(request.origin.holder());
+    memory_.SetHolder(holder_);
     context_ = std::make_unique<RequestContext>(*std::move(context));
     if (!request.wants_websocket) {
       Start(request.body, /*more_follows=*/false);
@@ -114,6 +115,7 @@ class GatewayCall final : public HttpStream {
     if (context_ != nullptr) return Start(message, takes_more);
     if (!takes_more || stream_ == nullptr) return;
     if (stream_->unread_bytes() > kUnreadRequestBytesMax) {
+      api_->admission().refusals().Note(Limit::kBufferMemory, holder_.client);
       return Fail({Code::kResourceExhausted,
                    "raftkv: too many requests wait on this WebSocket; read its answers"});
     }
@@ -192,6 +194,7 @@ class GatewayCall final : public HttpStream {
   NodeApi* const api_;
   const Method& method_;
   const google::protobuf::MethodDescriptor* const described_;  // null for Method::serve
+  const Holder holder_;
   const std::shared_ptr<const std::atomic<bool>> client_left_;
   const std::shared_ptr<AnswerQueue> answers_;
   std::unique_ptr<RequestContext> context_;  // until the method is called

@@ -124,12 +124,10 @@ StatusOr<std::vector<std::string>> SplitJson(const std::string& body) {
 }
 
 StatusOr<RequestContext> ContextOf(const HttpRequest& request) {
-  RequestContext context;
+  RequestContext context = CallerOf(request);
   RAFTKV_ASSIGN_OR_RETURN(context.session, ReadSession(Metadata(request, "raftkv-client"),
                                                        Metadata(request, "raftkv-sequence")));
   context.requires_leader = Metadata(request, "hasleader") == "true";
-  context.credentials = CredentialsOf(request);
-  context.client = ConnectionOf(request);
   context.write_place = request.write_place;
   if (const std::string* timeout = request.Header("grpc-timeout")) {
     const auto duration = ParseTimeout(*timeout);
