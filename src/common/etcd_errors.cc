@@ -174,9 +174,7 @@ Status ErrMembersTooOld() {
           "members first. If the upgrade is held, run raftkvctl upgrade finalize"};
 }
 
-Status ErrNoSpace() {
-  return {Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded"};
-}
+Status ErrNoSpace() { return WireError(Code::kResourceExhausted, Reason::kStoreFull); }
 
 Status ErrCorrupt() { return {Code::kCorruption, "etcdserver: corrupt cluster"}; }
 

@@ -48,6 +48,8 @@ constexpr WireText kWireTexts[] = {
     {Reason::kApplied, "raftkv: the write was applied once"},
     {Reason::kMemberStuck, "raftkv: this member is stuck"},
     {Reason::kQuotaExceeded, "raftkv: quota exceeded"},
+    {Reason::kStoreFull, "etcdserver: mvcc: database space exceeded"},
+    {Reason::kStoreFull, "raftkv: this member's memory limit has no room for more"},
     {Reason::kMessageTooLarge, "larger than max"},
     {Reason::kUnfinishedCopy, "raftkv: the cluster holds an unfinished copy"},
     {Reason::kUnfinishedCopy, "raftkv: another client has written to the unfinished copy"},

@@ -143,6 +143,28 @@ def test_it_goes_on_after_a_kill(exact_pair, compacts):
     assert "empty cluster" in migrate(source, target, code=1)
 
 
+def test_a_source_that_was_compacted_at_a_deletion_is_copied(exact_pair):
+    source, target = exact_pair
+    for key in (b"a", b"b"):
+        source.client.put(key, b"v")
+    source.client.compact(source.client.delete(b"a").header.revision, physical=True)
+    source.client.put(b"c", b"v")
+    migrate(source, target)
+    assert target.client.prefix(b"").kvs == source.client.prefix(b"").kvs
+
+
+def test_it_stops_at_a_full_target_and_goes_on_once_that_has_room(exact_pair):
+    source, target = exact_pair
+    source.client.put(b"k", bytes(1_200_000))
+    alarm = dict(alarm="NOSPACE", memberID=1)
+    target.client.invoke("Maintenance/Alarm", action="ACTIVATE", **alarm)
+    told = migrate(source, target, code=1)
+    assert "database space exceeded" in told and "--quota-backend-bytes" in told and "--max-request-bytes" not in told
+    target.client.invoke("Maintenance/Alarm", action="DEACTIVATE", **alarm)
+    migrate(source, target)
+    assert_same(source, target)
+
+
 def test_a_deletion_that_is_larger_than_a_request_stays_one_revision(exact_pair):
     source, target = exact_pair
     for first in range(0, 2000, 100):

@@ -58,8 +58,13 @@ class ExactCopy : public Follower {
       RAFTKV_RETURN_IF_ERROR(DeleteMissedKeys(*snapshot));
     }
     Progress progress("copying", "versions", facts.versions);
+    bool is_past_compaction = false;
     const auto write = [&](etcd::Version* version) {
       progress.Add();
+      // If the compact revision only deleted keys, etcd may have kept nothing of it.
+      if (version->revision.main > facts.compact_revision &&
+          !std::exchange(is_past_compaction, true))
+        RAFTKV_RETURN_IF_ERROR(writer_.FlushToCompactRevision());
       RAFTKV_RETURN_IF_ERROR(PrintPositionIfDue());
       return writer_.Add(version->revision.main,
                          ToCopiedChange(&version->kv, version->is_deletion));

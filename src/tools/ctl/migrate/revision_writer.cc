@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "common/errors/reason.h"
 #include "revisions.grpc.pb.h"
 
 namespace raftkv::tools::ctl {
@@ -107,7 +108,8 @@ Status RevisionWriter::Send(raftkvpb::CopyRequest* request) {
   const auto response = request->finish()
                             ? target_->CallOnce(&raftkvpb::Revisions::Stub::Copy, *request)
                             : target_->Call(&raftkvpb::Revisions::Stub::Copy, *request);
-  if (!response.ok() && request->ByteSizeLong() > 2 * kCopyBytesMax) {
+  const Reason reason = response.status().reason();
+  if (reason == Reason::kRequestTooLarge || reason == Reason::kMessageTooLarge) {
     return response.status().WithMessage(
         response.status().message() + "; a value needs a --max-request-bytes of " +
         std::to_string(request->ByteSizeLong()) + " at the target");

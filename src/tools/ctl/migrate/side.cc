@@ -65,7 +65,14 @@ Status Side::ToStatus(const CallResult& result) const {
   Code code = Code::kUnknown;
   if (result.code == grpc::StatusCode::FAILED_PRECONDITION) code = Code::kFailedPrecondition;
   if (result.code == grpc::StatusCode::UNIMPLEMENTED) code = Code::kUnimplemented;
-  return {exists ? Code::kAlreadyExists : code, "the " + name_ + ": " + result.error, reason};
+  std::string message = "the " + name_ + ": " + result.error;
+  if (reason == Reason::kStoreFull) {
+    // The server's advice is to delete keys, which would spoil the copy.
+    message = message.substr(0, message.find(';')) +
+              "; give its members more disk space, a higher --quota-backend-bytes or more memory, "
+              "but don't delete keys there";
+  }
+  return {exists ? Code::kAlreadyExists : code, std::move(message), reason};
 }
 
 Status Side::Write(const etcdserverpb::TxnRequest& request) {
