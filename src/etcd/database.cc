@@ -6,6 +6,7 @@
 #include "common/coding.h"
 #include "common/crc32c.h"
 #include "etcd/buckets.h"
+#include "store/engine/long_keys.h"
 #include "store/mvcc/revision_clock.h"
 #include "store/snapshot/sha256.h"
 #include "store/snapshot/snapshot_file.h"
@@ -181,6 +182,7 @@ Status Database::CheckHistory(Progress* progress) {
   const int64_t compacted = std::max<int64_t>(facts_.compact_revision, 1);
   store::Revision last{compacted, 0};
   RAFTKV_RETURN_IF_ERROR(ForEachVersion([&](const Version* version) {
+    facts_.long_key_weight += store::WeightOfKey(version->kv.key().size());
     const store::Revision revision = version->revision;
     if (revision.main <= compacted) return progress->Add(1);
     if (revision != store::Revision{last.main, last.sub + 1} &&

@@ -52,6 +52,7 @@ class Database {
     int64_t compact_revision = 0;
     Index applied_index;
     uint64_t versions = 0;
+    uint64_t long_key_weight = 0;  // the sum of store::WeightOfKey over the versions
     uint64_t leases = 0;
     bool has_alarms = false;
     bool has_members = false;

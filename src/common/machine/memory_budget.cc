@@ -102,7 +102,7 @@ bool MemoryBudget::Fits(Use use, uint64_t before, uint64_t bytes, Rank rank) {
   const uint64_t limit = limit_bytes();
   const uint64_t wanted = before + bytes;
   if (use == kRenewals) return wanted <= limit / 64;
-  if (use == kLongKeys) return wanted <= limit / 4 * 3;
+  if (use == kLongKeys) return LimitForLongKeys(wanted) <= limit;
   if (use < kClients) {
     // Otherwise a request that is larger than the pool could be refused for ever.
     const bool is_alone = before <= pool_bytes() / 12;

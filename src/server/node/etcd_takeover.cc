@@ -12,6 +12,7 @@
 #include "common/coding.h"
 #include "common/events/events.h"
 #include "common/log.h"
+#include "common/machine/memory_budget.h"
 #include "common/random_id.h"
 #include "common/stop.h"
 #include "datadir/markers.h"
@@ -136,6 +137,7 @@ class Takeover {
                             etcd::OpenDataDirectory(etcd_path_, options_.etcd_wal_dir, &progress_));
     RAFTKV_RETURN_IF_ERROR(Describe(directory));
     RAFTKV_RETURN_IF_ERROR(CheckNotConvertedBefore());
+    RAFTKV_RETURN_IF_ERROR(CheckRoomForKeys(directory.database->facts()));
     RAFTKV_ASSIGN_OR_RETURN(const size_t v2_keys,
                             etcd::CountV2Keys(etcd_path_ + "/member/snap", directory.log));
     if (v2_keys > 0) {
@@ -260,6 +262,18 @@ class Takeover {
   Status MarkConverted() const {
     RAFTKV_ASSIGN_OR_RETURN(const std::string stamps, StampsOf(etcd_path_, own_path_));
     return store::ReplaceFile(MarkerPath(), origin_.files_digest() + stamps);
+  }
+
+  // The node would otherwise be killed at each start.
+  Status CheckRoomForKeys(const etcd::Database::Facts& facts) const {
+    const uint64_t needed = MemoryBudget::LimitForLongKeys(facts.long_key_weight);
+    if (needed <= options_.FirstMemoryPlan().limit_bytes) return Status::Ok();
+    return {Code::kFailedPrecondition,
+            "etcd's data has so many versions of keys of 8 KiB or more that it needs a memory "
+            "limit of at least " +
+                std::to_string((needed >> 20) + 1) +
+                " MiB. Give the member more memory, or go back to etcd, and delete and compact "
+                "such keys there"};
   }
 
   // A member that has run must not begin anew: it would forget its writes and its votes.

@@ -57,6 +57,18 @@ def test_a_directory_of_a_newer_etcd_is_served_and_left_untouched(make_cluster, 
     run_dump("verify", node.data_dir, "--deep", codes=[0])
 
 
+def test_more_long_keys_than_the_memory_limit_allows_are_not_converted(make_cluster):
+    cluster = make_cluster(1, etcd=ETCD_PROGRAM).start()
+    (node,) = cluster.nodes
+    key = random.Random(1).randbytes(1_000_000)
+    for _ in range(52):
+        node.client.put(key, b"v")
+    stop_etcd(node)
+    use_raftkv(cluster)
+    assert "a memory limit of at least 67 MiB" in refusal(node, memory_limit_bytes=64 << 20)
+    assert node.start(memory_limit_bytes=256 << 20).wait_ready(60).client.get(key) == b"v"
+
+
 def test_three_members_go_on_with_their_ids_users_and_history(make_cluster):
     # With so few entries between snapshots, the members are in a .snap file.
     cluster = make_cluster(3, etcd=ETCD_PROGRAM, snapshot_count=30, **STEADY).start()
