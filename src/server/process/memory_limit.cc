@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sched.h>
-#include <sys/resource.h>
 #include <sys/types.h>
 #include <unistd.h>
 
@@ -106,9 +105,12 @@ uint64_t HeldMemoryBytes() {
       std::istringstream(text.data()) >> mapped >> resident >> of_files) {
     return (resident - of_files) * static_cast<uint64_t>(getpagesize());
   }
-  rusage usage{};
-  getrusage(RUSAGE_SELF, &usage);
-  return static_cast<uint64_t>(usage.ru_maxrss) << 10;
+  // jemalloc updates its statistics only when the epoch is written.
+  uint64_t epoch = 1;
+  size_t size = sizeof(resident);
+  if (mallctl != nullptr && mallctl("epoch", nullptr, nullptr, &epoch, sizeof(epoch)) == 0)
+    mallctl("stats.resident", &resident, &size, nullptr, 0);
+  return resident;
 }
 
 void ReturnFreeMemorySoon(uint64_t limit_bytes) {

@@ -17,7 +17,7 @@ std::optional<size_t> ProcessorQuota(const std::filesystem::path& root = "/");
 size_t UsableProcessors();
 
 // Returns the memory of the process that the kernel can't take back. In a root without /proc, it
-// returns the most that the process has ever held.
+// returns what the allocator holds.
 uint64_t HeldMemoryBytes();
 
 // Keeps the allocator from holding on to more free pages than a small limit allows.

@@ -145,6 +145,7 @@ def test_a_long_log_with_a_cut_off_write_starts_under_a_small_limit(make_cluster
 
 def test_a_node_without_proc_does_not_take_its_memory_for_full(make_cluster, tmp_path):
     node = make_cluster(1).nodes[0]
-    use_mounts(node, 'mount --bind "$0" /proc', tmp_path)
-    node.start().wait_ready().client.put(b"k", RANDOM)
+    # The kernel's record of a process's peak size survives exec.
+    use_mounts(node, 'mount --bind "$0" /proc && large=$(yes | head -c 300000000)', tmp_path)
+    node.start(memory_limit_bytes=LIMIT).wait_ready(60).client.put(b"k", RANDOM)
     assert node.http_get("/v1/kv/k") == (200, RANDOM)
