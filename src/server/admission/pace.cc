@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "rpc.pb.h"
+#include "store/validate.h"
 
 namespace raftkv::server {
 namespace {
@@ -28,6 +29,7 @@ Pace PaceOf(const google::protobuf::Message& request) {
     return range->key() == "health" && range->range_end().empty() ? Pace::kExempt : Pace::kUsual;
   }
   if (const auto* txn = dynamic_cast<const etcdserverpb::TxnRequest*>(&request)) {
+    if (store::IsReadOnly(*txn)) return Pace::kReadingTxn;
     // Kubernetes reads the key that it could not delete. More than that would be a read in disguise.
     const auto is_of_one_key = [](const auto& compare) { return compare.range_end().empty(); };
     const bool deletes =

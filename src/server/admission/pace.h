@@ -10,6 +10,7 @@ namespace raftkv::server {
 
 enum class Pace : uint8_t {
   kUsual,
+  kReadingTxn,  // it has the usual pace, but the writes behind it on its connection need not wait for that
   // It waits only for the client's earlier deletions that found nothing to delete. So a flood of those is
   // limited too.
   kDeletion,

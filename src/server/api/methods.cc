@@ -17,11 +17,12 @@ void StreamCall::Finish(const Status& status) {
 
 StatusOr<bool> ServerCall::Arrive(const Method& method, TaskLoop* loop, std::string_view request,
                                   std::optional<std::chrono::nanoseconds> timeout) {
-  if (KeepsOrder(method.kind)) context.write_place = context.client->QueueWrite(*loop);
   const auto parse = [request](google::protobuf::Message* parsed) {
     return parsed->ParseFromArray(request.data(), static_cast<int>(request.size()));
   };
   const Pace pace = method.MayBeLimited() ? method.PaceOf(request.size(), parse) : Pace::kExempt;
+  if (KeepsOrder(method.kind) && pace != Pace::kReadingTxn)
+    context.write_place = context.client->QueueWrite(*loop);
   if (pace == Pace::kExempt)
     return context.write_place != nullptr && context.write_place->waiting_since().has_value();
   pacer_ = std::make_unique<CallPacer>(method.admission, loop, LimitedClient(*method.admission));

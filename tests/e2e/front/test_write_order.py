@@ -17,6 +17,7 @@ pytestmark = pytest.mark.raftkv_only
 
 OWN = "--address=127.0.0.1"
 WRITES = 60
+TXNS_STARTED = 'grpc_server_started_total{grpc_method="Txn",grpc_service="etcdserverpb.KV",grpc_type="unary"}'
 
 
 @pytest.fixture
@@ -106,6 +107,23 @@ def test_writes_dont_overtake_those_that_waited_for_a_limit_that_is_gone(single,
             pipeline.put(protocol, b"k", value)
         assert all(pipeline.outcomes())
     assert values_since(single, b"k", start) == numbers()
+
+
+@pytest.mark.parametrize("protocol", ["grpc", "gateway"])
+def test_a_delete_does_not_wait_for_the_rate_of_a_transaction_that_only_reads(single, protocol):
+    raftkvctl([single], "limit", "set", OWN, "--bytes=100kB")
+    single.client.put(b"large", bytes(1_000_000))  # the next calls wait for 9 s
+    with Pipeline(single) as pipeline:
+        if protocol == "grpc":
+            pipeline.grpc("Txn", rpc.TxnRequest(success=[op_range(b"large")]))
+        else:
+            read = {"success": [{"request_range": {"key": b64(b"large")}}]}
+            pipeline.begin("POST", "/v3/kv/txn", json.dumps(read).encode())
+        wait_until(lambda: single.metric("raftkv_rate_limit_delayed_total") == 1, "the read waits")
+        pipeline.reply(pipeline.grpc("DeleteRange", rpc.DeleteRangeRequest(key=b"large")))
+        assert not single.metric(TXNS_STARTED)
+        lift_limit(single)
+        wait_until(lambda: single.metric(TXNS_STARTED) == 1, "the read goes on", 30)
 
 
 def test_a_put_does_not_overtake_the_delete_of_its_range(single):

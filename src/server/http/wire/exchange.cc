@@ -45,6 +45,7 @@ void Exchange::SetUnsent(size_t bytes) {
 void Exchange::AwaitRate() {
   const auto [admission, pace] = resources_->handler->PacingOf(*request_, wait_);
   if (admission == nullptr || pace == Pace::kExempt) return Enter();
+  if (pace == Pace::kReadingTxn) request_->write_place.reset();
   pacer_ = std::make_unique<CallPacer>(admission, &resources_->loop,
                                        admission->ClientOf(CredentialsOf(*request_)));
   if (!admission->limits_rates()) return Enter();
