@@ -51,6 +51,13 @@ class MethodServer::Incoming final : public rpc::Stream {
     client.certificate = caller_->certificate_name;
     return client;
   }
+  // Returns whether `response` must be refused for lack of memory. Only a range can be asked for again.
+  bool LacksRoomFor(const EncodedMessage& response) const {
+    size_t bytes = response.head.size();
+    for (const auto& piece : response.rest) bytes += piece->size();
+    return bytes > MemoryBudget::kSmallBytes &&
+           method_->path.starts_with("/etcdserverpb.KV/Range") && !connection()->HasRoomFor(bytes);
+  }
   // Works like Send, but the message need not be in memory.
   void SendAny(EncodedMessage&& message, bool answers_write = false) {
     if (message.deferred.empty()) return Send(message);

@@ -148,16 +148,9 @@ class MethodServer::UnaryCall final : public RequestCall {
   }
 
  private:
-  // A scan's answer is counted already, and that of a write can't be asked for again.
-  bool LacksMemory() const {
-    if (is_counted_ || stream_->method()->path != "/etcdserverpb.KV/Range") return false;
-    size_t bytes = 0;
-    for (const auto& piece : answer_.rest) bytes += piece->size();
-    return bytes > MemoryBudget::kSmallBytes && !stream_->connection()->HasRoomFor(bytes);
-  }
-
   void Answer() {
-    if (stream_ != nullptr && LacksMemory()) {
+    // A scan's answer is counted already.
+    if (stream_ != nullptr && !is_counted_ && stream_->LacksRoomFor(answer_)) {
       answer_ = {};
       status_ = ErrTooManyRequests();
     }

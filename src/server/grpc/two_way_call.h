@@ -95,12 +95,12 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
     if (finishing_) return;
     loop_->Post([this, message = std::move(message)]() mutable {
       writing_ = true;
-      if (stream_ != nullptr) {
-        if (stream_->MayBeLimited()) Pacer().responses().Charge(message.size());
-        stream_->SendAny(std::move(message));
-      } else {
-        OnSent();
-      }
+      if (stream_ == nullptr) return OnSent();
+      // Clients don't repeat a stream that has begun.
+      if (!std::exchange(has_written_, true) && stream_->LacksRoomFor(message))
+        return FinishStream(ErrTooManyRequests(), stream_);
+      if (stream_->MayBeLimited()) Pacer().responses().Charge(message.size());
+      stream_->SendAny(std::move(message));
     });
   }
   void OnFinish(const Status& status) override {
@@ -199,6 +199,7 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
   std::string request_;  // that was read last
   bool reading_ = false;
   bool has_read_ = false;
+  bool has_written_ = false;
   bool telling_ = false;
   bool writing_ = false;
   bool left_ = false;
