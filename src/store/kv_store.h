@@ -178,8 +178,8 @@ class KvStore {
   // at a time; waits for the disk.
   Status CountPrefix(std::string_view prefix, const MayGoOn& may_go_on = nullptr) const;
   // Returns whether the session has come as far as this write, so that applying the write would change
-  // no key. Any thread; may wait for the disk.
-  StatusOr<bool> IsRepeated(const SessionRef& session) const;
+  // no key. `now_ms` is the time of the ClusterClock. Any thread; may wait for the disk.
+  StatusOr<bool> IsRepeated(const SessionRef& session, uint64_t now_ms) const;
 
   // Returns the last configuration applied, or nothing before the first.
   std::optional<Membership> Configuration() const;

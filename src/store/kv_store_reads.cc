@@ -266,7 +266,7 @@ Status KvStore::CountPrefix(std::string_view prefix, const MayGoOn& may_go_on) c
   return Status::Ok();
 }
 
-StatusOr<bool> KvStore::IsRepeated(const SessionRef& session) const {
+StatusOr<bool> KvStore::IsRepeated(const SessionRef& session, uint64_t now_ms) const {
   const std::shared_ptr<Served> served = Serve();
   const std::string key = SessionKey(session.client);
   rocksdb::PinnableSlice bytes;
@@ -275,7 +275,9 @@ StatusOr<bool> KvStore::IsRepeated(const SessionRef& session) const {
   RAFTKV_RETURN_IF_ERROR(NoteDamage(FromRocksDb(status, "kv: read a session")));
   const StatusOr<SessionRecord> record = DecodeSessionRecord(key, bytes.ToStringView());
   if (!record.ok()) return NoteDamage(record.status());
-  return session.sequence <= record->sequence;
+  // An expired record stays until the next write in a session, and then number 1 begins a new session.
+  const bool has_expired = now_ms > record->last_used_ms + applied().session_limits.ttl_ms;
+  return session.sequence <= record->sequence && !(has_expired && session.sequence == 1);
 }
 
 StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bool()>& stop) const {

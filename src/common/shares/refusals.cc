@@ -36,6 +36,8 @@ constexpr LimitText kLimitTexts[] = {
     {"scans", "the large reads in progress", "Let the client read in pages, and fewer at a time."},
     {"watches", "the number of watches",
      "Look for a client that never cancels its watches, or raise --max-watches."},
+    {"sessions", "the number of sessions for safe retries",
+     "Let each client keep its id, raise --max-sessions, or lower --session-ttl."},
     {"logins", "the passwords that wait to be checked",
      "Let the client keep its token, or lower --bcrypt-cost."},
     {"surveys", "the operator's questions in progress", "Ask less often."},

@@ -25,6 +25,7 @@ enum class Limit : uint8_t {
   kLog,
   kScans,
   kWatches,
+  kSessions,
   kLogins,
   kSurveys,
   kMaintenance,

@@ -38,22 +38,14 @@ ClientRates& Admission::CurrentRates() {
   return rates_;
 }
 
-Status Admission::Admit(const Growth& growth, Holder holder, const store::SessionRef& session) {
-  Status room = TakeRoom(growth, holder);
-  if (room.ok() || !session.present()) return room;
-  // A retry adds nothing, and its first attempt may have taken the last room.
-  RAFTKV_ASSIGN_OR_RETURN(const bool is_repeated, store_->IsRepeated(session));
-  return is_repeated ? Status::Ok() : room;
-}
-
-Status Admission::TakeRoom(const Growth& growth, Holder holder) {
+Status Admission::Admit(const Growth& growth, Holder holder) {
   if (growth.has_data && store_->raised_alarms().no_space) {
     refusals().Note(Limit::kSpace, /*holder=*/0);
     return ErrNoSpace();
   }
   const auto fits = [&](MemoryBudget::Use use, uint64_t bytes) {
     if (bytes == 0 || memory_->TryTake(use, bytes)) return true;
-    refusals().Note(MemoryBudget::LimitOf(use), holder.client);
+    refusals().Note(MemoryBudget::LimitOf(use), /*holder=*/0);  // what is stored has no owner
     return false;
   };
   if (!fits(MemoryBudget::kLongKeys, growth.key_weight)) {

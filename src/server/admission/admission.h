@@ -71,7 +71,7 @@ class Admission {
   };
   // Counts the growth at once. node/memory_keeper.h soon replaces the counts by those of the applied
   // state.
-  Status Admit(const Growth& growth, Holder holder, const store::SessionRef& session);
+  Status Admit(const Growth& growth, Holder holder);
   QuotaLedger& quotas() { return quotas_; }
 
   // --- Large responses. Those of scans are counted in scan/scan_scheduler.h. ---
@@ -89,7 +89,6 @@ class Admission {
  private:
   friend class CallPacer;
 
-  Status TakeRoom(const Growth& growth, Holder holder);
   // Returns the rates, with the limits that are in force.
   ClientRates& CurrentRates() RAFTKV_LOCK_RULE(requires_capability(rates_mutex_));
 

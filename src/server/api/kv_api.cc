@@ -54,7 +54,10 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
         const MemoryBudget& memory = *path_->admission()->memory();
         if (HasMemberWithoutSlices(*store_))
           limits.memory_max = std::max(memory.pool_bytes(), memory.HeadroomBytes());
-        return store_->CheckDeletes(*shared, may_go_on, limits);
+        Status checked = store_->CheckDeletes(*shared, may_go_on, limits);
+        if (checked.code() == Code::kResourceExhausted)
+          path_->admission()->refusals().Note(Limit::kSpace, /*holder=*/0);
+        return checked;
       },
       [this, type, shared, context, done = std::move(done)](const Status& checked) {
         if (checked.ok()) {

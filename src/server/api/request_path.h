@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 #include "common/worker_pool.h"
 #include "rpc.pb.h"
@@ -52,9 +53,10 @@ class RequestPath {
     header->set_revision(store_->revision());
   }
 
-  Status Admit(const Admission::Growth& growth, const RequestContext& context) const {
-    return admission_->Admit(growth, context.holder(), context.session);
-  }
+  // Returns why there is no room for what a write adds, or OK.
+  Status Admit(const Admission::Growth& growth, const RequestContext& context) const;
+  // Returns whether a write repeats one of its session, and so will change nothing. May wait for the disk.
+  StatusOr<bool> IsRetry(const RequestContext& context) const;
   // These return the error for a request that the raised alarms forbid, or OK. As in etcd, one corrupt
   // member stops all changes of the data. Unlike in etcd, that member serves no reads either.
   Status CheckWritable() const {
@@ -171,6 +173,8 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
     if (trace != nullptr && result.committed_at != CallTrace::Clock::time_point())
       trace->Enter(Phase::kApply, result.committed_at);
     if (!result.status.ok()) {
+      if (result.status.reason() == Reason::kTooManySessions)
+        admission_->refusals().Note(Limit::kSessions, /*holder=*/0);
       done(std::move(result.status), {});
       return;
     }

@@ -12,6 +12,7 @@
 #include "rpc/event_loop.h"
 #include "server/admission/request_shares.h"
 #include "server/replica/replica.h"
+#include "store/tables/cluster_clock.h"
 
 namespace raftkv::server {
 
@@ -58,6 +59,7 @@ class RaftAccess {
   virtual bool has_leader() const = 0;
   virtual uint64_t leader_changes() const = 0;
   virtual Term term() const = 0;
+  virtual store::ClusterClock cluster_clock() const = 0;
   virtual Health health() const = 0;
   virtual uint32_t feature_level() const = 0;
   // Returns whether this node is a voter or a standby. Other learners refuse most calls.

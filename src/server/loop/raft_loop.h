@@ -86,6 +86,7 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
   bool has_replayed() const override { return has_replayed_; }
   bool awaits_first_leader() const override { return awaits_first_leader_; }
   uint64_t leader_changes() const override { return status().leader_changes; }
+  store::ClusterClock cluster_clock() const override { return status().clock; }
 
   // Transfers leadership to `target`, or to the most caught-up member if `target` is none. Calls
   // `done` on the raft thread: with OK once another node leads (the target, if one was named), with

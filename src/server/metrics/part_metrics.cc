@@ -423,6 +423,8 @@ void AddMetrics(Metrics* metrics, const MemoryBudget* memory) {
     out->SetGauge("raftkv_memory_pool_bytes",
                   "What scans, writes and connections may take of that limit",
                   memory->pool_bytes());
+    out->SetGauge("raftkv_memory_long_keys_bytes", "What stored keys of 8 KiB or more count as",
+                  memory->used(MemoryBudget::kLongKeys));
     for (const auto& [use, name] :
          {std::pair(MemoryBudget::kScans, "scans"), std::pair(MemoryBudget::kWrites, "writes"),
           std::pair(MemoryBudget::kConnections, "connections"),

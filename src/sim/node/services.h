@@ -51,6 +51,7 @@ class Services final : public server::RaftAccess {
   bool has_leader() const override { return replica_->has_leader(); }
   uint64_t leader_changes() const override { return leader_changes_; }
   Term term() const override { return replica_->core().term(); }
+  store::ClusterClock cluster_clock() const override { return replica_->status().clock; }
   server::Health health() const override { return replica_->judge().health(); }
   uint32_t feature_level() const override;
   bool serves_clients() const override;

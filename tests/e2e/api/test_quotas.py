@@ -4,6 +4,7 @@ import concurrent.futures
 import itertools
 import json
 import re
+import time
 
 import grpc
 import pytest
@@ -136,6 +137,18 @@ def test_a_repeated_write_gets_its_first_response(cluster):
     client = cluster.follower().client
     assert client.put(b"/once/a", b"v", session=("once", 1)).header.revision == first.header.revision
     refusal(client.put, b"/once/a", b"v", session=("once", 2))
+
+
+def test_the_first_number_of_an_expired_session_is_a_new_write(make_cluster):
+    node = make_cluster(1, session_ttl=1000).start().nodes[0]
+    set_quota(node, "/once/", "--keys=1")
+    for client in ("quota", "space"):
+        node.client.put(b"/once/a", b"v", session=(client, 1))
+    time.sleep(2.5)  # Only the next write in a session removes those that have expired.
+    node.client.invoke("Maintenance/Alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)
+    assert "database space exceeded" in error_of(node.client.put, b"other", b"v", session=("space", 1))[1]
+    node.client.invoke("Maintenance/Alarm", action="DEACTIVATE", alarm="NOSPACE", memberID=1)
+    refusal(node.client.put, b"/once/b", b"v", session=("quota", 1))
 
 
 def test_a_member_that_is_behind_refuses_nothing_that_fits(cluster):

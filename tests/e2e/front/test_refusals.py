@@ -1,5 +1,7 @@
 """A refusal keeps etcd's error, and the log, a metric and `doctor` name the limit and who holds it."""
 
+import itertools
+
 import grpc
 import pytest
 from harness import auth
@@ -49,6 +51,16 @@ def test_the_log_a_metric_and_doctor_name_the_limit_and_its_holder(make_cluster,
     assert node.metric(f'raftkv_limit_holder{{address="127.0.0.1",limit="{limit}"}}') == 1
     told_to_user = doctor(node, f"--user=u:{auth.PASSWORD}")
     assert f"at the limit '{limit}'" in told_to_user and "held the most" not in told_to_user
+
+
+def test_a_client_that_finds_the_sessions_used_up_is_not_named_as_their_holder(make_cluster):
+    node = make_cluster(1, max_sessions=3).start().nodes[0]
+    clients = map(str, itertools.count())
+    wait_until(lambda: "too many sessions" in auth.outcome(node.client.put, b"a", b"", session=(next(clients), 1)),
+               "the sessions are used up")
+    assert node.metric('raftkv_refusals_total{limit="sessions"}') == 1
+    node.wait_for_log("refused clients at the limit 'sessions'")
+    assert "holder=unknown" in node.log_text()
 
 
 def test_too_many_hashes_at_once_are_refused_at_a_named_limit(make_cluster):

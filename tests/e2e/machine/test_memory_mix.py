@@ -3,9 +3,11 @@
 RAFTKV_SEED chooses another mix, and RAFTKV_MIX_STEPS a longer one.
 """
 
+import contextlib
 import os
 import random
 
+import grpc
 import pytest
 from bulk import insist, load_keys, nested_txn, put_op, send_txn
 from harness.client import Client, RpcFailed, attempt, op_put, op_range, prefix_end
@@ -15,7 +17,7 @@ from harness.services import Service
 from harness.tools import raftkvctl
 from harness.wait import wait_until
 from harness.watch import WatchStream
-from memory_limit import MARKS, RANDOM, assert_peak_below, at_once, limited_node
+from memory_limit import LIMIT, MARKS, RANDOM, TOO_MANY, assert_peak_below, at_once, limited_node
 
 pytestmark = MARKS
 
@@ -88,6 +90,9 @@ def test_more_long_keys_than_a_merge_could_hold_are_refused(make_cluster, key_by
         for _ in range(100):
             node.client.txn(success=[op_put(b"k/" + RANDOM[:1_000_000], b"")])
     assert node.metric('raftkv_refusals_total{limit="key_memory"}') == 2
+    assert node.metric("raftkv_memory_long_keys_bytes") > LIMIT // 2
+    node.wait_for_log("refused clients at the limit 'key_memory'")
+    assert "holder=unknown" in node.log_text()  # Whoever comes last need not have put the others.
     later = node.client.put(b"short", b"v").header.revision
     assert put(taken - 1, ("writer", taken)).header.revision < later  # A retry gets its first response.
     node.client.invoke("Maintenance/Defragment", 120)
@@ -125,6 +130,24 @@ def test_a_stream_of_one_large_value_needs_no_room_for_json(make_cluster):
         insist(node.client.put, b"k", RANDOM)
     pages = Service(node.client, "etcdserverpb.KV").stream("RangeStream", key=b"k")
     assert [page.range_response.kvs[0].value for page in pages] == [RANDOM]
+
+
+@pytest.mark.parametrize("range_end", [b"", b"l"])
+def test_streams_of_a_large_value_that_nobody_reads_are_refused_one_by_one(make_cluster, range_end):
+    node = limited_node(make_cluster).start().wait_ready()
+    node.client.put(b"k", RANDOM)
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(Client(node.address, 60, {"grpc.http2.bdp_probe": 0}, node.cluster.credentials))
+                   for _ in range(16)]
+        services = [Service(each.with_metadata(*node.client.metadata), "etcdserverpb.KV") for each in clients]
+        streams = [each.stream("RangeStream", key=b"k", range_end=range_end) for _ in range(100) for each in services]
+        wait_until(lambda: node.metric('raftkv_refusals_total{limit="buffer_memory"}'), "the memory is short", 60)
+        for stream in streams:
+            try:
+                assert [page.range_response.kvs[0].value for page in stream] == [RANDOM]
+            except grpc.RpcError as error:
+                assert error.details() == TOO_MANY
+    assert_peak_below(node)
 
 
 class Mix:

@@ -191,6 +191,19 @@ def test_space_comes_back_with_no_alarm_and_nobody_asking(on_volume, value_bytes
                lambda: f"the space is back; {empty - free_bytes(node.data_dir)} bytes are used", 40, poll_s=0.2)
 
 
+def test_a_delete_that_the_disk_could_not_record_is_refused_at_a_named_limit(on_volume):
+    node = on_volume(200, free_space_reserve_bytes=_MIB)
+    dice = random.Random(1)
+    for _ in range(20):
+        node.client.txn(success=[op_put(dice.randbytes(5000), b"") for _ in range(100)])
+    node.stop()
+    node.start().wait_ready()
+    (node.data_dir / "ballast").write_bytes(bytes(free_bytes(node.data_dir) - 15 * _MIB))
+    with pytest.raises(RpcFailed, match="too full to record so many deletions"):
+        node.client.delete(b"\0", b"\0")
+    assert node.metric('raftkv_refusals_total{limit="space"}') == 1
+
+
 @pytest.mark.deadline(90)
 def test_a_defragmentation_without_room_says_so_and_ends_nothing(on_volume):
     node = on_volume(200, free_space_reserve_bytes=32 * _MIB)

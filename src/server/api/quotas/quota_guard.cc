@@ -134,11 +134,9 @@ void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
   const auto measure = [this, check](const store::MayGoOn& may_go_on) -> Status {
     store::PrefixChanges* const growth = &check->growth.emplace(ledger_.NoGrowth());
     store::PrefixChanges* const most = &check->most.emplace(*growth);
-    if (check->context.session.present()) {
-      RAFTKV_ASSIGN_OR_RETURN(const bool is_repeated, store_->IsRepeated(check->context.session));
-      if (is_repeated) return Status::Ok();
-    }
-    check->AddMostGrowth(most);
+    check->AddMostGrowth(most);  // for a retry too, whose session may expire on its way
+    RAFTKV_ASSIGN_OR_RETURN(const bool is_retry, path_->IsRetry(check->context));
+    if (is_retry) return Status::Ok();
     return store_->ReadView(may_go_on, [&](store::MvccView* view, const store::ReadBounds& bounds) {
       return check->AddGrowth(view, bounds, growth);
     });

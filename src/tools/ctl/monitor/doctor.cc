@@ -179,8 +179,9 @@ class Examination {
     for (const etcdserverpb::AlarmMember& alarm : overview_.alarms()) {
       Problem(AlarmType_Name(alarm.alarm()) + " is raised for member " + IdText(alarm.memberid()),
               alarm.alarm() == etcdserverpb::NOSPACE
-                  ? "Puts are refused. Free space on its disk, or use 'raftkvctl compact' and "
-                    "'raftkvctl defrag'."
+                  ? "Puts are refused, because its disk is full or its data exceeds "
+                    "--quota-backend-bytes. Make room, or use 'raftkvctl compact' and 'raftkvctl "
+                    "defrag'."
                   : "Its data differs from the others', so all writes are refused. Use 'raftkvctl "
                     "member heal'.");
     }

@@ -258,12 +258,11 @@ std::vector<Finding> CheckBackendQuota(const raftkvpb::OverviewResponse& overvie
     const uint64_t quota = member.report().quota_backend_bytes();
     const auto size = static_cast<uint64_t>(member.report().status().dbsize());
     if (quota == 0 || size < quota / 5 * 4) continue;
-    findings.push_back(
-        {Finding::Level::kWarning, "size of the data",
-         fmt::format("{} has {} of data, and its --quota-backend-bytes is {}", NameOf(member),
-                     HumanBytes(size), HumanBytes(quota)),
-         "Above that, this version refuses puts. Delete keys, use 'raftkvctl compact' and "
-         "'raftkvctl defrag', or raise the flag."});
+    findings.push_back({Finding::Level::kWarning, "data size",
+                        fmt::format("{} has {} of data, and its --quota-backend-bytes is {}",
+                                    NameOf(member), HumanBytes(size), HumanBytes(quota)),
+                        "Above that, puts are refused. Delete keys, use 'raftkvctl compact' and "
+                        "'raftkvctl defrag', or raise the flag."});
   }
   return findings;
 }
