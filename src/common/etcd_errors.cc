@@ -174,7 +174,7 @@ Status ErrMembersTooOld() {
           "members first. If the upgrade is held, run raftkvctl upgrade finalize"};
 }
 
-Status ErrNoSpace() { return WireError(Code::kResourceExhausted, Reason::kStoreFull); }
+Status ErrNoSpace() { return WireError(Code::kResourceExhausted, Reason::kNoSpace); }
 
 Status ErrCorrupt() { return {Code::kCorruption, "etcdserver: corrupt cluster"}; }
 

@@ -43,19 +43,20 @@ enum class Reason : uint8_t {
   kTooManySessions,
   kSessionUnknown,
   kTooManyDeletes,
+  kNoSpace,
 
   // About other requests.
   kApplied,          // the write was applied, but its answer can't be given
   kMessageTooLarge,  // gRPC has refused a message for its size
   kMemberStuck,      // the member has refused the call, and another one can serve it
-  kStoreFull,       // the disk, --quota-backend-bytes or the memory limit has no room for more data
-  kQuotaExceeded,   // a quota on a prefix has no room for the write
-  kRightsLimit,     // a change of users or roles breaks a rule that etcd does not have
-  kUnfinishedCopy,  // the cluster holds a copy that can't be continued
-  kBadBackupFile,   // a file of a continuous backup can't be used, and the message names it
-  kOtherKey,        // such a file fits none of the keys, or is in the clear though a key is set
-  kArchivedFile,    // such a file must first be fetched from the store's archive
-  kLoginNeedsTls,   // a member was not asked, because the caller's login would travel in the clear
+  kNoMemory,         // the memory limit has no room for more long keys, leases or users
+  kQuotaExceeded,    // a quota on a prefix has no room for the write
+  kRightsLimit,      // a change of users or roles breaks a rule that etcd does not have
+  kUnfinishedCopy,   // the cluster holds a copy that can't be continued
+  kBadBackupFile,    // a file of a continuous backup can't be used, and the message names it
+  kOtherKey,         // such a file fits none of the keys, or is in the clear though a key is set
+  kArchivedFile,     // such a file must first be fetched from the store's archive
+  kLoginNeedsTls,    // a member was not asked, because the caller's login would travel in the clear
 
   // About this node's membership.
   kRemoved,  // an operator has removed the member, or the leader has replaced it

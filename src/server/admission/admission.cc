@@ -1,5 +1,6 @@
 #include "server/admission/admission.h"
 
+#include "common/errors/wire_texts.h"
 #include "common/etcd_errors.h"
 #include "common/machine/thresholds.h"
 
@@ -7,8 +8,10 @@ namespace raftkv::server {
 namespace {
 
 Status NoRoomFor(const std::string& what_and_advice) {
-  return {Code::kResourceExhausted, "raftkv: this member's memory limit has no room for more " +
-                                        what_and_advice + ", or give it more memory"};
+  return {Code::kResourceExhausted,
+          std::string(TextOfReason(Reason::kNoMemory)) + " " + what_and_advice +
+              ", or give it more memory",
+          Reason::kNoMemory};
 }
 
 }  // namespace

@@ -66,11 +66,15 @@ Status Side::ToStatus(const CallResult& result) const {
   if (result.code == grpc::StatusCode::FAILED_PRECONDITION) code = Code::kFailedPrecondition;
   if (result.code == grpc::StatusCode::UNIMPLEMENTED) code = Code::kUnimplemented;
   std::string message = "the " + name_ + ": " + result.error;
-  if (reason == Reason::kStoreFull) {
-    // The server's advice is to delete keys, which would spoil the copy.
-    message = message.substr(0, message.find(';')) +
-              "; give its members more disk space, a higher --quota-backend-bytes or more memory, "
-              "but don't delete keys there";
+  // The usual advice is to delete keys, which would spoil the copy.
+  if (reason == Reason::kNoSpace) {
+    message +=
+        "; give its members more disk space or a higher --quota-backend-bytes, but don't delete "
+        "keys there";
+  } else if (reason == Reason::kNoMemory) {
+    message = "the " + name_ +
+              "'s memory limit has no room for more long keys, leases or users; give its members "
+              "more memory, but don't delete keys there";
   }
   return {exists ? Code::kAlreadyExists : code, std::move(message), reason};
 }
