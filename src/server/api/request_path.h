@@ -47,7 +47,7 @@ class RequestPath {
 
   // Sets all fields of `header` except the revision.
   void FillHeader(etcdserverpb::ResponseHeader* header) const;
-  // Also sets that, to the store's newest.
+  // Sets all fields of `header`, with the store's newest revision.
   void FillCurrentHeader(etcdserverpb::ResponseHeader* header) const {
     FillHeader(header);
     header->set_revision(store_->revision());

@@ -160,7 +160,7 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
   struct Applied {
     Index index;
   };
-  // What is frequent has a type of its own, which saves an allocation.
+  // Rare requests are posted as a Task. Frequent ones have their own types, to save an allocation.
   using Task = std::function<void()>;
   using Mail = std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied, Task>;
 

@@ -264,7 +264,7 @@ class Takeover {
     return store::ReplaceFile(MarkerPath(), origin_.files_digest() + stamps);
   }
 
-  // The node would otherwise be killed at each start.
+  // Converting too many long keys would exceed the memory limit, and kill the node at each start.
   Status CheckRoomForKeys(const etcd::Database::Facts& facts) const {
     const uint64_t needed = MemoryBudget::LimitForLongKeys(facts.long_key_weight);
     if (needed <= options_.FirstMemoryPlan().limit_bytes) return Status::Ok();
