@@ -167,6 +167,19 @@ def test_a_websocket_message_that_never_ends_closes_it(node):
             connection.recv()
 
 
+def test_a_websocket_whose_requests_pile_up_is_refused_at_a_named_limit(make_cluster):
+    cluster = make_cluster(3).start()
+    node = cluster.follower()
+    renewal = json.dumps({"ID": gateway.get(node, "/v3/lease/grant", {"TTL": 60})["ID"]})
+    with open_socket(node, "lease/keepalive") as connection:
+        for other in cluster.nodes:
+            if other is not node:
+                other.kill()  # Without a leader, no renewal is answered.
+        connection.sock.sendall(websocket.ABNF.create_frame(renewal, websocket.ABNF.OPCODE_TEXT).format() * 150_000)
+        assert "too many requests wait on this WebSocket" in json.loads(connection.recv())["error"]["message"]
+    assert node.metric('raftkv_refusals_total{limit="buffer_memory"}') == 1
+
+
 def test_a_websocket_renews_leases(node):
     lease = gateway.get(node, "/v3/lease/grant", {"TTL": 60})["ID"]
     with pytest.raises(websocket.WebSocketBadStatusException, match="405"):
