@@ -14,9 +14,10 @@ void AuthApi::Submit(const rights::Change& change, const RequestContext& context
                      Done<etcdserverpb::AuthStatusResponse> done) {
   const bool adds = change.has_user_add() || change.has_role_add() ||
                     change.has_user_grant_role() || change.has_role_grant_permission();
-  raftkv::Status room = path_->Admit({.rights_bytes = adds ? change.SpaceUsedLong() : 0}, context);
-  if (!room.ok()) return done(std::move(room), {});
-  path_->Submit(store::CommandType::kAuth, change, context, std::move(done));
+  path_->Admit({.rights_bytes = adds ? change.SpaceUsedLong() : 0}, change, context,
+               std::move(done), [this](auto&&... call) {
+                 path_->Submit(store::CommandType::kAuth, std::forward<decltype(call)>(call)...);
+               });
 }
 
 template <typename Response>

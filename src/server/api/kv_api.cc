@@ -106,15 +106,12 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
 
 void KvApi::Put(etcdserverpb::PutRequest request, const RequestContext& context,
                 Done<Large<etcdserverpb::PutResponse>> done) {
+  if (Status status = store::Validate(request); !status.ok()) return done(std::move(status), {});
   Admission::Growth growth;
   growth.AddVersionOf(request.key());
-  Status status = store::Validate(request);
-  if (status.ok()) status = path_->Admit(growth, context);
-  if (!status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
-  Write(store::CommandType::kPut, request, context, std::move(done));
+  path_->Admit(growth, std::move(request), context, std::move(done), [this](auto&&... call) {
+    Write(store::CommandType::kPut, std::forward<decltype(call)>(call)...);
+  });
 }
 
 void KvApi::DeleteRange(etcdserverpb::DeleteRangeRequest request, const RequestContext& context,
@@ -149,8 +146,9 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
   }
   Admission::Growth growth;
   store::ForEachPut(request, [&growth](const auto& put) { growth.AddVersionOf(put.key()); });
-  if (Status room = path_->Admit(growth, context); !room.ok()) return done(std::move(room), {});
-  WriteIfFew(store::CommandType::kTxn, std::move(request), context, std::move(done));
+  path_->Admit(growth, std::move(request), context, std::move(done), [this](auto&&... call) {
+    WriteIfFew(store::CommandType::kTxn, std::forward<decltype(call)>(call)...);
+  });
 }
 
 void KvApi::Compact(etcdserverpb::CompactionRequest request, const RequestContext& context,

@@ -47,18 +47,15 @@ void LeaseApi::Grant(etcdserverpb::LeaseGrantRequest request, const RequestConte
   Status status;
   if (request.ttl() > store::kLeaseTtlMaxS) status = ErrLeaseTtlTooLarge();
   if (status.ok()) status = parts_.path->CheckWritable();
-  if (status.ok()) status = parts_.path->Admit({.has_data = true, .leases = 1}, context);
-  if (!status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
+  if (!status.ok()) return done(std::move(status), {});
   request.set_ttl(std::max(request.ttl(), ttl_min_s_));
   store::SetLeaseOwner(LeaseOwnerFor(context.holder(), self_), &request);
-  if (request.id() == 0) {
-    GrantWithId(std::move(request), context, kIdTries, std::move(done));
-  } else {
-    parts_.path->Submit(store::CommandType::kLeaseGrant, request, context, std::move(done));
-  }
+  const auto grant = [this](const auto& admitted, const RequestContext& of_call, auto answer) {
+    if (admitted.id() == 0) return GrantWithId(admitted, of_call, kIdTries, std::move(answer));
+    parts_.path->Submit(store::CommandType::kLeaseGrant, admitted, of_call, std::move(answer));
+  };
+  parts_.path->Admit({.has_data = true, .leases = 1}, std::move(request), context, std::move(done),
+                     grant);
 }
 
 void LeaseApi::GrantWithId(etcdserverpb::LeaseGrantRequest request, const RequestContext& context,

@@ -39,14 +39,6 @@ void RequestPath::FillHeader(etcdserverpb::ResponseHeader* header) const {
   header->set_raft_term(raft_->term().value());
 }
 
-Status RequestPath::Admit(const Admission::Growth& growth, const RequestContext& context) const {
-  Status room = admission_->Admit(growth, context.holder());
-  if (room.ok()) return room;
-  // The first attempt may have taken the last room.
-  RAFTKV_ASSIGN_OR_RETURN(const bool is_retry, IsRetry(context));
-  return is_retry ? Status::Ok() : room;
-}
-
 StatusOr<bool> RequestPath::IsRetry(const RequestContext& context) const {
   if (!context.session.present()) return false;
   const store::ClusterClock clock = raft_->cluster_clock();

@@ -53,8 +53,11 @@ class RequestPath {
     header->set_revision(store_->revision());
   }
 
-  // Returns why there is no room for what a write adds, or OK.
-  Status Admit(const Admission::Growth& growth, const RequestContext& context) const;
+  // Calls `write(request, context, done)` if there is room for what it adds, or if it is a retry.
+  // Otherwise it gives `done` the refusal.
+  template <typename Result, typename Request, typename Write>
+  void Admit(const Admission::Growth& growth, Request&& request, const RequestContext& context,
+             Done<Result> done, Write write);
   // Returns whether a write repeats one of its session, and so will change nothing. May wait for the disk.
   StatusOr<bool> IsRetry(const RequestContext& context) const;
   // These return the error for a request that the raised alarms forbid, or OK. As in etcd, one corrupt
@@ -144,6 +147,20 @@ class RequestPath {
   // Counting from 64 random bits makes a collision as unlikely as a checksum's.
   std::atomic<uint64_t> next_request_id_;
 };
+
+template <typename Result, typename Request, typename Write>
+void RequestPath::Admit(const Admission::Growth& growth, Request&& request,
+                        const RequestContext& context, Done<Result> done, Write write) {
+  const Status room = admission_->Admit(growth, context.holder());
+  if (room.ok()) return write(std::forward<Request>(request), context, std::move(done));
+  if (!context.session.present()) return done(room, {});
+  // The first attempt may have taken the last room. An event loop must not wait for the disk to tell.
+  readers_->Post([=, this, request = std::forward<Request>(request)]() mutable {
+    const StatusOr<bool> is_retry = IsRetry(context);
+    if (is_retry.ok() && *is_retry) return write(std::move(request), context, std::move(done));
+    done(is_retry.ok() ? room : is_retry.status(), {});
+  });
+}
 
 template <typename Result, typename Request>
 void RequestPath::Submit(store::CommandType type, const Request& request,

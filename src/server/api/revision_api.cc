@@ -39,12 +39,10 @@ void RevisionApi::Copy(raftkvpb::CopyRequest request, const RequestContext& cont
   std::ranges::for_each(request.revisions(), add_puts);
   Status status = store::ValidateCopy(request);
   if (status.ok()) status = path_->CheckWritable();
-  if (status.ok()) status = path_->Admit(growth, context);
-  if (!status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
-  path_->Submit(store::CommandType::kCopy, request, context, std::move(done));
+  if (!status.ok()) return done(std::move(status), {});
+  path_->Admit(growth, std::move(request), context, std::move(done), [this](auto&&... call) {
+    path_->Submit(store::CommandType::kCopy, std::forward<decltype(call)>(call)...);
+  });
 }
 
 void RevisionApi::ProtectCopy(raftkvpb::ProtectCopyRequest request, const RequestContext& context,

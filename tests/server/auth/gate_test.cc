@@ -13,6 +13,7 @@
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "common/etcd_errors.h"
@@ -659,6 +660,23 @@ TEST_F(BareGateTest, ARefusedCallIsNotServed) {
   EXPECT_EQ(Pass<Range>(kRead, "key: 'k'", user_), ErrPermissionDenied());
   EXPECT_EQ(Pass<etcdserverpb::PutRequest>(kWrite, "key: 'a'", ""), ErrUserEmpty());
   EXPECT_EQ(served_, 0);
+}
+
+TEST_F(BareGateTest, TheCallersThreadDoesNotLookUpTheSessionOfARefusedWrite) {
+  const auto refusing_thread = [this](const RequestContext& context) {
+    const auto thread = std::make_shared<std::promise<std::thread::id>>();
+    const Done<etcdserverpb::PutResponse> done = [thread](const Status& status, auto&&) {
+      EXPECT_EQ(status.reason(), Reason::kNoMemory);
+      thread->set_value(std::this_thread::get_id());
+    };
+    path_.Admit({.rights_bytes = uint64_t{1} << 50}, etcdserverpb::PutRequest(), context, done,
+                [](auto&&...) { ADD_FAILURE() << "admitted"; });
+    return Await(thread->get_future());
+  };
+  RequestContext context;
+  EXPECT_EQ(refusing_thread(context), std::this_thread::get_id());
+  context.session = {.client = "client", .sequence = 1};
+  EXPECT_NE(refusing_thread(context), std::this_thread::get_id());
 }
 
 TEST_F(BareGateTest, AReadIsToldToTryAgainIfAuthenticationIsTurnedOnMeanwhile) {
