@@ -130,9 +130,10 @@ test-fast: ## Run the whole suite on the build that packages ship; needs an idle
 	@awk '/^[^#].* upgrade$$/ {print $$1}' tests/testdata/releases/commits.txt | xargs -n 1 scripts/build-previous >/dev/null
 	@scripts/test fast
 
-test-mutations: ## Check that the simulator finds every planted bug
-	@scripts/install-deps
+test-mutations: ## Check that the simulator finds every planted bug, and the seeded comparison its share
+	@scripts/install-deps --e2e
 	@scripts/sim-mutations
+	@scripts/compare-mutations
 
 sim: ## Simulate clusters on all processors for HOURS hours (default 1)
 	@scripts/install-deps
