@@ -61,6 +61,7 @@ def test_long_keys_that_are_written_twice(make_cluster, key_bytes, count, shares
     node.client.timeout_s = 60
     for _ in range(2):
         write_long_keys(node.client, b"k/", count, key_bytes, shares_beginning)
+    restart_within_the_limit(node)
     node.client.invoke("Maintenance/Defragment", 120)
     restart_within_the_limit(node)
     assert node.client.prefix(b"k/", count_only=True).count == count
