@@ -348,6 +348,21 @@ TEST_P(HttpServerTest, SlowBodiesGiveWayToOtherRequests) {
   EXPECT_TRUE(other.ReadTo("az").starts_with("HTTP/1.1 200"));
 }
 
+TEST_P(HttpServerTest, ABodyThatGetsNoTurnIsRefusedAtANamedLimit) {
+  Start({.body_bytes = 256 << 20, .turn = milliseconds(50)});
+  const std::string head =
+      "PUT /a HTTP/1.1\r\nHost: a\r\nContent-Length: 20000\r\nExpect: 100-continue\r\n\r\n";
+  const std::vector<Client> clients = Connect(3);
+  const uint64_t before = StandaloneBudget()->refusals().count(Limit::kBufferMemory);
+  std::vector<bool> may_send;
+  for (const Client& client : clients) {
+    client.Send(head);
+    may_send.push_back(client.ReadTo("\r\n\r\n").starts_with("HTTP/1.1 100"));
+  }
+  EXPECT_EQ(may_send, std::vector({true, true, false}));
+  EXPECT_EQ(StandaloneBudget()->refusals().count(Limit::kBufferMemory), before + 1);
+}
+
 TEST_P(HttpServerTest, AClientThatTakesNoAnswerGivesWayWhenOthersNeedTheMemory) {
   Start({.unsent_bytes = 1 << 20, .patience = milliseconds(20)});
   handler_.LetGo();

@@ -198,6 +198,8 @@ void MaintenanceApi::Snapshot(const etcdserverpb::SnapshotRequest& request,
                      done = std::move(done)](bool is_confirmed) {
     raftkv::Status status = parts_.store->NoteDamage(SendBackup(request, is_confirmed, write));
     backups_.Leave();
+    if (status.code() == Code::kResourceExhausted)
+      parts_.path->admission()->refusals().Note(Limit::kSpace, /*holder=*/0);
     if (!status.ok())
       LogEvent(EventKind::kBackup, LogLevel::kWarning, "a backup was not finished: {}",
                status.message());

@@ -16,6 +16,7 @@ from harness.gateway import b64
 from http2 import Http2
 from harness.production import BROKEN_OFF
 from harness.sanitizers import SANITIZED, patient
+from harness.tools import raftkvctl
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -167,17 +168,26 @@ def test_a_websocket_message_that_never_ends_closes_it(node):
             connection.recv()
 
 
+def refusals(node):
+    return node.metric('raftkv_refusals_total{limit="buffer_memory"}')
+
+
 def test_a_websocket_whose_requests_pile_up_is_refused_at_a_named_limit(make_cluster):
-    cluster = make_cluster(3).start()
-    node = cluster.follower()
-    renewal = json.dumps({"ID": gateway.get(node, "/v3/lease/grant", {"TTL": 60})["ID"]})
-    with open_socket(node, "lease/keepalive") as connection:
-        for other in cluster.nodes:
-            if other is not node:
-                other.kill()  # Without a leader, no renewal is answered.
-        connection.sock.sendall(websocket.ABNF.create_frame(renewal, websocket.ABNF.OPCODE_TEXT).format() * 150_000)
-        assert "too many requests wait on this WebSocket" in json.loads(connection.recv())["error"]["message"]
-    assert node.metric('raftkv_refusals_total{limit="buffer_memory"}') == 1
+    (node,) = make_cluster(1).start().nodes
+    raftkvctl([node], "limit", "set", "--address=127.0.0.1", "--bytes=100")
+    request = json.dumps({"create_request": {"key": b64(b"k" * 10_000)}})
+    with open_socket(node, "watch") as connection:
+        # The rate holds back the responses, and so the stream takes no further requests.
+        wait_until(lambda: [connection.send(request) for _ in range(100)] and refusals(node), "the limit is named")
+    assert refusals(node) == 1
+
+
+def test_too_many_large_websocket_messages_at_once_are_refused_at_a_named_limit(make_cluster):
+    (node,) = make_cluster(1).start().nodes
+    with contextlib.ExitStack() as stack:
+        for connection in [stack.enter_context(open_socket(node, "watch")) for _ in range(65)]:
+            connection.send_frame(websocket.ABNF.create_frame(" " * 20_000, websocket.ABNF.OPCODE_TEXT, fin=0))
+        wait_until(lambda: refusals(node), "the limit is named")
 
 
 def test_a_websocket_renews_leases(node):

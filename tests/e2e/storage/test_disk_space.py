@@ -9,7 +9,7 @@ import pytest
 from harness.client import RpcFailed, attempt, op_put
 from harness.disk import free_bytes, small_file_system
 from harness.tiers import unavailable
-from harness.tools import raftkvctl
+from harness.tools import raftkvctl, run_raftkvctl
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -202,6 +202,24 @@ def test_a_delete_that_the_disk_could_not_record_is_refused_at_a_named_limit(on_
     with pytest.raises(RpcFailed, match="too full to record so many deletions"):
         node.client.delete(b"\0", b"\0")
     assert node.metric('raftkv_refusals_total{limit="space"}') == 1
+
+
+def test_a_backup_without_room_for_the_end_of_the_log_is_refused_at_a_named_limit(make_cluster, tmp_path):
+    cluster = make_cluster(2, election_ms=2000, free_space_reserve_bytes=_MIB)
+    for member in cluster.nodes:
+        if not small_file_system(member.data_dir, 100):
+            unavailable("a file system of the test's own can't be mounted here")
+    try:
+        node = cluster.start().leader()
+        cluster.others(node)[0].kill()
+        assert attempt(node.client.put, b"k", b"unconfirmed", timeout_s=1) is None
+        (node.data_dir / "ballast").write_bytes(bytes(free_bytes(node.data_dir) - 12 * _MIB))
+        saved = run_raftkvctl([node], "snapshot", "save", tmp_path / "backup")
+        assert b"to back up the end of its log" in saved.stderr
+        assert node.metric('raftkv_refusals_total{limit="space"}') == 1
+    finally:
+        cluster.kill()
+        subprocess.run(["umount", *(member.data_dir for member in cluster.nodes)], check=True)
 
 
 @pytest.mark.deadline(90)

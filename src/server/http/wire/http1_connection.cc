@@ -214,7 +214,9 @@ void Http1Connection::ReadMessages(std::string_view bytes) {
   } else if (message_ticket_ == nullptr) {
     message_ticket_ = resources_->large_bodies().Ask([] {});
     deadline_.SetIn(resources_->limits.patience);
-    if (!message_ticket_->has_turn()) Abort();
+    if (message_ticket_->has_turn()) return;
+    resources_->NoteRefusedBody();
+    Abort();
   }
 }
 
@@ -244,6 +246,7 @@ void Http1Connection::OnDeadline() {
                         "body within {} ms, without pauses",
                         limits.head.count(), limits.body.count())});
   } else if (state_ == State::kQueued) {
+    resources_->NoteRefusedBody();
     Refuse(resources_->handler->TooMany(HttpWait::kKeys));
   } else if (state_ != State::kAnswering || exchange_ == nullptr || message_ticket_) {
     Abort();

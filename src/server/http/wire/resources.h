@@ -32,6 +32,10 @@ class HttpResources {
   Turns& turns(HttpWait wait) { return turns_[static_cast<size_t>(wait)]; }
   // Only so many large bodies are in memory at a time.
   Turns& large_bodies() { return large_bodies_; }
+  // Is for a body or a WebSocket's message that has got none of those turns.
+  void NoteRefusedBody() const {
+    limits.memory->refusals().Note(Limit::kBufferMemory, /*holder=*/0);
+  }
   // Fits the turns to the memory budget, if that has changed. Waiting requests may go on meanwhile.
   void FollowBudget() {
     if (limits.memory->HasChanged(&seen_budget_)) FitToBudget();
