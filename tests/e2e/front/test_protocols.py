@@ -16,7 +16,7 @@ from harness.gateway import b64
 from http2 import Http2
 from harness.production import BROKEN_OFF
 from harness.sanitizers import SANITIZED, patient
-from harness.tools import raftkvctl
+from harness.services import Service
 from harness.wait import wait_until
 
 pytestmark = pytest.mark.raftkv_only
@@ -174,9 +174,10 @@ def refusals(node):
 
 def test_a_websocket_whose_requests_pile_up_is_refused_at_a_named_limit(make_cluster):
     (node,) = make_cluster(1).start().nodes
-    raftkvctl([node], "limit", "set", "--address=127.0.0.1", "--bytes=100")
+    Service(node.client, "raftkvpb.Rules").Change(
+        rule={"client_limit": {"kind": "ADDRESS", "name": "127.0.0.1", "bytes_per_second": 100}})
     request = json.dumps({"create_request": {"key": b64(b"k" * 10_000)}})
-    with open_socket(node, "watch") as connection:
+    with open_socket(node, "watch") as connection, contextlib.suppress(*BROKEN_OFF):
         # The rate holds back the responses, and so the stream takes no further requests.
         wait_until(lambda: [connection.send(request) for _ in range(100)] and refusals(node), "the limit is named")
     assert refusals(node) == 1

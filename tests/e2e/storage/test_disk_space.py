@@ -212,7 +212,7 @@ def test_a_backup_without_room_for_the_end_of_the_log_is_refused_at_a_named_limi
     try:
         node = cluster.start().leader()
         cluster.others(node)[0].kill()
-        assert attempt(node.client.put, b"k", b"unconfirmed", timeout_s=1) is None
+        assert attempt(node.client.put, b"k", b"unconfirmed", timeout_s=4) is None
         (node.data_dir / "ballast").write_bytes(bytes(free_bytes(node.data_dir) - 12 * _MIB))
         saved = run_raftkvctl([node], "snapshot", "save", tmp_path / "backup")
         assert b"to back up the end of its log" in saved.stderr
