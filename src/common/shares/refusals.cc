@@ -49,7 +49,8 @@ constexpr LimitText kLimitTexts[] = {
      "Raise --max-http-watches and the limit of open files."},
     {"rate", "a client's rate limit", "See 'raftkvctl limit list'."},
     {"quota", "a quota on a prefix", "See 'raftkvctl quota list'."},
-    {"space", "the disk space, or --quota-backend-bytes", "See 'raftkvctl alarm list'."},
+    {"space", "the disk space, or --quota-backend-bytes",
+     "Free disk space or delete keys, and see 'raftkvctl alarm list'."},
 };
 static_assert(std::size(kLimitTexts) == kLimits);
 
