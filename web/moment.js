@@ -172,6 +172,6 @@ export function parseMoment(text, now) {
     if (time > now + 2 * SECOND) throw new Error(`is in the future: it is now ${formatMoment(now)}`);
     return time;
   } catch (error) {
-    throw new Error(`'${text}' ${/** @type {Error} */ (error).message}.`);
+    throw new Error(`'${text}' ${/** @type {Error} */ (error).message}.`, {cause: error});
   }
 }

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-COPIED = ["scripts/lint", "scripts/tidy", ".clang-format", ".clang-tidy", ".eslintrc.yml", ".flake8",
+COPIED = ["scripts/lint", "scripts/tidy", ".clang-format", ".clang-tidy", "eslint.config.mjs", ".flake8",
           ".mypy.ini", ".gitignore"]
 
 # Every linter objects to one of these.
@@ -40,6 +40,7 @@ class Repository:
         (path / "scripts/build").chmod(0o755)
         for name in COPIED:
             shutil.copy(ROOT / name, path / name)
+        (path / "node_modules").symlink_to(ROOT / "node_modules")
         self.git("init")
         self.commit()
         self.base = self.git("rev-parse", "HEAD").strip()

@@ -19,13 +19,13 @@ pytestmark = [pytest.mark.ecosystem, pytest.mark.deadline(240),  # the first tes
 @pytest.fixture(scope="module")
 def run():
     """run(scenario, node, argument...) returns the result of a scenario in node/client.cjs."""
-    if subprocess.run([REPO / "scripts/install-node-client"], check=False).returncode != 0:
-        unavailable("npm's etcd3 could not be installed; scripts/install-node-client says why")
+    if subprocess.run([REPO / "scripts/install-node-packages"], check=False).returncode != 0:
+        unavailable("npm's etcd3 could not be installed; scripts/install-node-packages says why")
 
     def run_scenario(scenario, node, *arguments):
         done = subprocess.run(
             ["node", REPO / "tests/e2e/node/client.cjs", scenario, node.address, *map(str, arguments)],
-            env={**os.environ, "NODE_PATH": str(REPO / "build/node-client/node_modules"), "no_grpc_proxy": "127.0.0.1"},
+            env={**os.environ, "no_grpc_proxy": "127.0.0.1"},
             capture_output=True, text=True, timeout=40, check=False)
         assert done.returncode == 0, done.stderr
         return json.loads(done.stdout)

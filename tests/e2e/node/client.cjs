@@ -1,6 +1,5 @@
 // Uses a node through npm's etcd3, as a Node.js program would, and prints what happened as JSON.
 // usage: node client.cjs SCENARIO ADDRESS [ARGUMENT...]
-/* eslint-env node */
 const { once } = require("node:events");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { Etcd3 } = require("etcd3");
