@@ -3,6 +3,10 @@
 
 set(server_programs raftkvd)
 set(tools_programs raftkvctl raftkv-dump raftkv-check raftkv-bench raftkv-torture raftkv-powercut)
+# These programs and libraries work for the tools, and their own folders install them.
+set(tools_helpers raftkv-torture-disk raftkv_torture_shim raftkv_torture_caller raftkv_torture_slow_disk
+  raftkv-powercut-guest raftkv_powercut_drop_sync)
+include(Runtime.cmake)
 
 # Debian's packages whose code ends up inside the programs. The others are loaded when these start.
 set(tools_contain libcli11-dev nlohmann-json3-dev ${RAFTKV_STATIC_PACKAGES})
@@ -43,14 +47,15 @@ foreach(component server tools)
     endforeach()
   endforeach()
   if(RAFTKV_CONDA)
-    continue()  # dist.py collects the licences of that build
+    continue()  # dist.py collects the libraries and licences of that build
   endif()
+  raftkv_install_runtime(${component} ${${component}_programs} ${${component}_helpers})
   # Written again after an update of any package, so that the versions are right.
   set(notices ${CPACK_RAFTKV_NOTICES}/${component})
   file(GLOB installed_packages /var/lib/dpkg/status)
   add_custom_command(OUTPUT ${notices}/copyright ${notices}/built-using
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/notices.py ${notices} ${${component}_contain}
-    DEPENDS notices.py ../LICENSE ../src/decode/NOTICE ${installed_packages} VERBATIM)
+    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/notices.py ${notices} ${CMAKE_CXX_COMPILER} ${${component}_contain}
+    DEPENDS notices.py compiler.py ../LICENSE ../src/decode/NOTICE ${installed_packages} VERBATIM)
   target_sources(notices PRIVATE ${notices}/copyright)
   install(FILES ${notices}/copyright DESTINATION share/doc/raftkv-${component} COMPONENT ${component})
   # This runs while CPack fills the package, because Ninja's record of the headers is complete only after the build.

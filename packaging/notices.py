@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Writes the licences of raftkv and of Debian's packages that are compiled into it.
+"""Writes the licences of raftkv, of its compiler's libraries, and of Debian's packages that are compiled into it.
 
-usage: packaging/notices.py DIRECTORY PACKAGE...
+usage: packaging/notices.py DIRECTORY COMPILER PACKAGE...
 
 DIRECTORY gets `copyright`, with the texts, and `built-using`, with the value of that field of a Debian package.
 """
@@ -13,16 +13,20 @@ import subprocess
 import sys
 from collections.abc import Iterable
 
+sys.dont_write_bytecode = True  # a build writes nothing into the sources
+from compiler import LIBRARIES, Compiler  # noqa: E402
+
 LICENCE = pathlib.Path(__file__).resolve().parent.parent / "LICENSE"
 KUBERNETES = LICENCE.parent / "src/decode/NOTICE"
 
 
 def libraries_of(programs: list[pathlib.Path]) -> set[str]:
+    """Leaves out the compiler's libraries, because what we ship has copies of those."""
     # Without the caller's LD_LIBRARY_PATH, which the image won't have.
     listing = subprocess.check_output(["ldd", *programs], env={"PATH": "/usr/bin:/bin"}, text=True)
     if missing := re.findall(r"(\S+) => not found", listing):
         sys.exit(f"raftkv: the programs need {missing[0]}, which this system lacks; run make clean, and try again")
-    return set(re.findall(r"(/\S+) \(0x", listing))
+    return {path for path in re.findall(r"(/\S+) \(0x", listing) if pathlib.Path(path).name not in LIBRARIES}
 
 
 def owners_of(libraries: set[str]) -> set[str]:
@@ -60,7 +64,7 @@ def licences_of(sources: dict[str, list[str]]) -> str:
     return "".join(sections)
 
 
-def main(directory: pathlib.Path, packages: list[str]) -> None:
+def main(directory: pathlib.Path, compiler: Compiler, packages: list[str]) -> None:
     text = LICENCE.read_text(encoding="utf-8") + "\n\nThe programs contain code of "
     if shutil.which("dpkg-query"):
         sources = sources_of(packages)
@@ -68,13 +72,14 @@ def main(directory: pathlib.Path, packages: list[str]) -> None:
     else:  # such a system can install raftkv, but makes no packages and no image
         sources = {}
         text += f"{', '.join(packages)}. docs/internals/dependencies.md names their licences.\n"
-    text += f"\n{'=' * 79}\n\n" + KUBERNETES.read_text(encoding="utf-8")
+    for section in (compiler.licence(), KUBERNETES.read_text(encoding="utf-8")):
+        text += f"\n{'=' * 79}\n\n{section}"
     directory.mkdir(parents=True, exist_ok=True)
     (directory / "built-using").write_text(", ".join(sources), encoding="utf-8")
     (directory / "copyright").write_text(text, encoding="utf-8")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) < 3:
+    if len(sys.argv) < 4:
         sys.exit(__doc__)
-    main(pathlib.Path(sys.argv[1]), sys.argv[2:])
+    main(pathlib.Path(sys.argv[1]), Compiler(sys.argv[2]), sys.argv[3:])

@@ -19,6 +19,7 @@ import urllib.parse
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
+from compiler import Compiler
 from notices import libraries_of, owners_of, sources_of
 
 
@@ -40,13 +41,17 @@ def setting(build: pathlib.Path, name: str) -> str:
     return re.findall(rf"^{name}:\w+=(.*)", (build / "CMakeCache.txt").read_text(encoding="utf-8"), re.M)[0]
 
 
+def compiler_of(build: pathlib.Path) -> Compiler:
+    return Compiler(setting(build, "CMAKE_CXX_COMPILER"))
+
+
 def is_elf(path: pathlib.Path) -> bool:
     with path.open("rb") as file:
         return file.read(4) == b"\x7fELF"
 
 
 def elf_files_in(folder: pathlib.Path) -> list[pathlib.Path]:
-    return [path for path in sorted(folder.iterdir()) if is_elf(path)]
+    return [path for path in sorted(folder.iterdir()) if path.is_file() and is_elf(path)]
 
 
 def compiled_into(build: pathlib.Path, programs: list[pathlib.Path]) -> dict[str, set[pathlib.Path]]:
@@ -76,10 +81,12 @@ def debian_components(sources: Iterable[str], use: str) -> list[Component]:
 
 def linked_from_debian(build: pathlib.Path, programs: list[pathlib.Path]) -> list[Component]:
     checkout = pathlib.Path(setting(build, "CMAKE_HOME_DIRECTORY"))
-    ours = [folder.resolve() for folder in (checkout, checkout / "build", build)]
-    components = debian_components(sources_of(owners_of(libraries_of(programs))), "shared")
+    compiler = compiler_of(build)
+    not_debians = {folder.resolve() for folder in (checkout, checkout / "build", build)} | compiler.header_folders()
+    components = [Component("generic", "gcc", compiler.version, "", use) for use in ("headers", "file")]
+    components += debian_components(sources_of(owners_of(libraries_of(programs))), "shared")
     for use, files in compiled_into(build, programs).items():
-        foreign = {str(file) for file in files if not any(map(file.is_relative_to, ours))}
+        foreign = {str(file) for file in files if not any(map(file.is_relative_to, not_debians))}
         packages = owners_of(foreign) if foreign else set()
         if any(file.name == "librocksdb.a" for file in files):
             packages.add("librocksdb-dev")  # scripts/build-rocksdb compiles this package's source

@@ -6,7 +6,7 @@ channels:
 dependencies:
   - gxx_linux-64=16
   - sysroot_linux-64=2.28  # the oldest glibc on which the programs run
-  - cmake
+  - cmake>=4.4
   - ninja
   - pkg-config
   - patchelf

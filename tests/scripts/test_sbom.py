@@ -10,7 +10,7 @@ import pytest
 SBOM = pathlib.Path(__file__).resolve().parents[2] / "packaging/sbom.py"
 FILES = {
     "CMakeLists.txt": """
-        cmake_minimum_required(VERSION 3.25)
+        cmake_minimum_required(VERSION 4.4)
         project(small VERSION 1.2.3 LANGUAGES CXX)
         set(CMAKE_RUNTIME_OUTPUT_DIRECTORY bin)
         find_library(ZSTD libzstd.a REQUIRED)
@@ -22,7 +22,7 @@ FILES = {
         install(TARGETS shipped DESTINATION lib/raftkv)
         install(DIRECTORY DESTINATION share/doc/small)
     """,
-    "part.cc": "#include <CLI/Version.hpp>\n",
+    "part.cc": "#include <CLI/Version.hpp>\n#include <string>\n",
     "shipped.cc": "#include <zlib.h>\n#include <zstd.h>\nint main() { return *zlibVersion() + ZSTD_maxCLevel(); }\n",
     "other.cc": "#include <xxhash.h>\nint main() {}\n",
 }
@@ -51,6 +51,7 @@ def test_it_names_what_the_shipped_program_uses(project: pathlib.Path) -> None:
     assert sbom["metadata"]["component"]["version"] == "1.2.3"
     libraries = {library["name"]: library for library in sbom["components"]}
     assert "xxhash" not in libraries
+    assert libraries["gcc"]["version"] == subprocess.check_output(["c++", "-dumpversion"], text=True).strip()
     for name, package, uses in [("zlib", "zlib1g-dev", ["headers", "shared"]), ("cli11", "libcli11-dev", ["headers"]),
                                 ("libzstd", "libzstd-dev", ["headers", "static"]),
                                 ("dygraphs", "libjs-dygraphs", ["embedded"])]:
