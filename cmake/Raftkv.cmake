@@ -3,6 +3,9 @@
 # A newer compiler's warnings must not stop a user's build. scripts/build turns this on in CI.
 option(RAFTKV_WERROR "Treat warnings as errors" OFF)
 
+# Debian's Abseil includes <ciso646>, which answers with a #warning, in generated code too.
+add_compile_options(-Wno-cpp)
+
 # Options for our own code only; generated code is compiled without them.
 add_library(raftkv_options INTERFACE)
 target_compile_options(raftkv_options INTERFACE
@@ -12,7 +15,7 @@ target_compile_options(raftkv_options INTERFACE
   "$<IF:$<CXX_COMPILER_ID:GNU>,$<$<BOOL:${RAFTKV_WERROR}>:-Werror>,-Wno-everything;-Werror=thread-safety>"
   # Members left out of a designated initializer have their defaults, which is the point of them.
   -Wno-missing-field-initializers
-  # g++ 12 gives this for members of a std::variant that is moved, wrongly, as soon as it optimizes.
+  # g++ gives this for members of a std::variant that is moved, wrongly, as soon as it optimizes.
   # valgrind and the sanitizers find the real ones.
   $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 target_include_directories(raftkv_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
@@ -70,9 +73,7 @@ if(RAFTKV_SANITIZE)
     add_compile_definitions(__SANITIZE_THREAD__=1)
   elseif(RAFTKV_SANITIZE MATCHES address)
     add_compile_definitions(__SANITIZE_ADDRESS__=1 _GLIBCXX_ASSERTIONS)
-    # Older versions of clang read the list in another syntax.
-    if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 18
-        AND CMAKE_GENERATOR STREQUAL "Ninja")
+    if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_GENERATOR STREQUAL "Ninja")
       # ccache 4.7 hashes this option's text and not its file. So the path is relative, and names the content.
       file(MD5 ${CMAKE_SOURCE_DIR}/tests/ubsan.ignore digest)
       configure_file(${CMAKE_SOURCE_DIR}/tests/ubsan.ignore ubsan-${digest}.ignore COPYONLY)

@@ -14,14 +14,7 @@ namespace raftkv {
 // Converts between the machine's byte order and `order`. g++ would not unroll a loop over the bytes.
 template <std::endian order, typename Unsigned>
 Unsigned InByteOrder(Unsigned v) {
-  if constexpr (order == std::endian::native) {
-    return v;
-  } else if constexpr (sizeof(v) == 4) {
-    return __builtin_bswap32(v);
-  } else {
-    static_assert(sizeof(v) == 8);
-    return __builtin_bswap64(v);
-  }
+  return order == std::endian::native ? v : std::byteswap(v);
 }
 
 template <typename Unsigned>

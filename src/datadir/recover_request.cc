@@ -31,9 +31,8 @@ Status WriteRecoverRequest(const std::string& data_dir, const RecoverRequest& re
 std::optional<RecoverRequest> ReadRecoverRequest(const std::string& data_dir, rocksdb::Env* env) {
   const std::optional<std::string> words = ReadMarker(data_dir, kRecoverRequestFile, env);
   if (!words) return std::nullopt;
-  return RecoverRequest{words->find(kKeepRevisions) != std::string::npos,
-                        words->find(kHere) != std::string::npos,
-                        words->find(kTakeover) != std::string::npos};
+  return RecoverRequest{words->contains(kKeepRevisions), words->contains(kHere),
+                        words->contains(kTakeover)};
 }
 
 Status WriteTakeoverRequest(const std::string& data_dir, TakeoverStep step, rocksdb::Env* env) {

@@ -41,7 +41,7 @@ class JsonMeasure final : public nlohmann::json_sax<Tree> {
 
 std::optional<Tree> ReadJson(std::string_view text, int depth, Budget* budget) {
   // The parser would take a zero byte for the end.
-  if (text.find('\0') != std::string_view::npos) return std::nullopt;
+  if (text.contains('\0')) return std::nullopt;
   JsonMeasure measure(depth, budget);
   if (!Tree::sax_parse(text, &measure)) return std::nullopt;
   return Tree::parse(text);

@@ -21,7 +21,7 @@ struct SchemaField {
   std::string_view type;
   std::string_view flags;
 
-  bool is(Flag flag) const { return flags.find(flag) != std::string_view::npos; }
+  bool is(Flag flag) const { return flags.contains(flag); }
 };
 
 using SchemaMessage = std::vector<SchemaField>;

@@ -20,7 +20,7 @@ std::string EscapeUnseen(std::string_view text) {
     const std::string_view character = text.substr(0, std::max(std::countl_one(first), 1));
     text.remove_prefix(character.size());
     if (absl::ascii_isprint(first) || first == '\n' ||
-        (EscapeControls(character) == character && kNotInYaml.find(character) == kNotInYaml.npos)) {
+        (EscapeControls(character) == character && !kNotInYaml.contains(character))) {
       out += character;
       continue;
     }
@@ -39,8 +39,7 @@ bool NeedsNoQuotes(const std::string& text) {
   };
   return (absl::ascii_isalpha(text[0]) || text[0] == '/' || text[0] == '(') &&
          std::ranges::all_of(text, is_harmless) && text.back() != ' ' && text.back() != ':' &&
-         text.find(": ") == std::string::npos &&
-         std::ranges::count(kWords, absl::AsciiStrToLower(text)) == 0;
+         !text.contains(": ") && std::ranges::count(kWords, absl::AsciiStrToLower(text)) == 0;
 }
 
 std::string Scalar(const Tree& tree) {
@@ -49,7 +48,7 @@ std::string Scalar(const Tree& tree) {
   std::string line = ToOneLine(tree);
   // YAML 1.1 takes 1e+30 for a string.
   if (const size_t e = line.find('e');
-      tree.is_number_float() && e != line.npos && line.find('.') == line.npos) {
+      tree.is_number_float() && e != line.npos && !line.contains('.')) {
     line.insert(e, ".0");
   }
   return line;

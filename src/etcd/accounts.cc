@@ -15,7 +15,7 @@ namespace {
 Status CheckAccountName(const Database& database, const BoltReader::Record& record,
                         const std::string& name) {
   if (record.key != name) return database.file().Damaged("a user or role has two names");
-  if (IsUtf8(name) && name.find('\0') == std::string::npos && name.size() <= store::kNameBytesMax) {
+  if (IsUtf8(name) && !name.contains('\0') && name.size() <= store::kNameBytesMax) {
     return Status::Ok();
   }
   return {Code::kFailedPrecondition,

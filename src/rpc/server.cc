@@ -176,10 +176,7 @@ void Server::Take(Accepted accepted) {
     std::lock_guard lock(mutex_);
     ++open_;
   }
-  // std::function wants what it holds to be copyable.
-  loop_->Post([this, shared = std::make_shared<Accepted>(std::move(accepted))] {
-    Add(std::move(*shared));
-  });
+  loop_->Post([this, accepted = std::move(accepted)]() mutable { Add(std::move(accepted)); });
 }
 
 bool Server::MakeRoomFor(const Accepted& accepted) {

@@ -25,7 +25,7 @@ bool IsIrregularRoot(X509* certificate) {
 void WarnOfIrregularNames(X509* certificate, const std::string& path) {
   for (const std::string& host : Hosts(certificate)) {
     const bool is_address = X509_check_ip_asc(certificate, host.c_str(), 0) == 0;
-    const bool is_partial = host.find('*') != std::string::npos && !host.starts_with("*.");
+    const bool is_partial = host.contains('*') && !host.starts_with("*.");
     if (!is_address && !is_partial) continue;
     LogWarning(
         "{} has the {} {} as a DNS name. raftkv accepts that, but clients written in Go don't: "

@@ -14,7 +14,7 @@ import sys
 LINES_MAX = 600
 FILES_MAX = 44
 
-# C++20's standard headers, and the C headers by their C++ names.
+# C++23's standard headers, and the C headers by their C++ names.
 STD = frozenset("""
 algorithm any array atomic barrier bit bitset cassert cctype cerrno cfenv cfloat charconv chrono
 cinttypes climits clocale cmath compare complex concepts condition_variable coroutine csetjmp
@@ -25,13 +25,14 @@ numbers numeric optional ostream queue random ranges ratio regex scoped_allocato
 shared_mutex source_location span sstream stack stdexcept stop_token streambuf string string_view
 strstream syncstream system_error thread tuple type_traits typeindex typeinfo unordered_map
 unordered_set utility valarray variant vector version
+expected flat_map flat_set generator mdspan print spanstream stacktrace stdfloat
 """.split())
 
 # The consensus core has no I/O, clock, threads or global randomness (DESIGN: a deterministic state
 # machine), so it has no use for these.
 IMPURE_STD = frozenset("""
 atomic barrier chrono condition_variable csignal cstdio ctime execution filesystem fstream future
-iostream istream latch mutex random semaphore shared_mutex stop_token syncstream thread
+iostream istream latch mutex print random semaphore shared_mutex stacktrace stop_token syncstream thread
 """.split())
 IMPURE_COMMON = frozenset(["common/cli/help.h", "common/cli/parse.h", "common/log.h", "common/log_pause.h", "common/mailbox.h",
                            "common/progress/work_meter.h", "common/events/events.h", "common/events/event_file.h",

@@ -7,12 +7,17 @@ import subprocess
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-DEBIAN = {"dpkg-query": "", "apt-get": "echo $* >>apt-calls", "id": "echo 0", "getconf": "echo glibc 2.36", "grep": ""}
+DEBIAN = {"dpkg-query": "", "apt-get": "echo $* >>apt-calls", "id": "echo 0", "getconf": "echo glibc 2.36", "grep": "",
+          "c++": "echo 16", "cmake": "echo cmake version 4.4.0"}
 UBUNTU = {**DEBIAN, "grep": "exit 1"}
 ARM64 = {"uname": "echo aarch64"}
 LACKING = [
     ({}, "no apt-get"),
     ({**DEBIAN, "getconf": "echo glibc 2.35"}, "too old"),
+    ({**DEBIAN, "c++": "echo 9.5.0"}, "GCC 16"),
+    ({**DEBIAN, "c++": "exit 127"}, "GCC 16"),
+    ({**DEBIAN, "cmake": "echo cmake version 3.31.6"}, "CMake 4.4"),
+    ({**DEBIAN, "cmake": "exit 127"}, "CMake 4.4"),
     ({**DEBIAN, "id": "echo 1000"}, "not root"),
     ({**DEBIAN, "id": "echo 1000", "sudo": "exit 1"}, "not root"),
 ]
@@ -73,7 +78,8 @@ def test_arm64_is_not_sent_to_conda(install, system, reason, installer):
     done = install({**system, **ARM64, **installer})
     message, = done.stderr.splitlines()
     assert done.returncode == 1 and not done.stdout and reason in message and "Install micromamba" not in message
-    assert ("as root" if reason == "not root" else "use Debian 12 or 13") in message
+    advice = {"not root": "as root", "GCC 16": "put GCC 16 on PATH", "CMake 4.4": "put CMake 4.4 on PATH"}
+    assert advice.get(reason, "use Debian 12 or 13") in message
 
 
 @pytest.mark.parametrize("system, advice", [(UBUNTU, "RAFTKV_LIBRARIES=conda"),

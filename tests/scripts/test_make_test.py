@@ -12,7 +12,7 @@ COPIED = ["Makefile", "CMakePresets.json", "cmake/Raftkv.cmake", ".ci/run", "scr
 
 # Unit.Passes has a label that both sanitizers select, so it runs three times.
 PROJECT = r"""
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(small LANGUAGES NONE)
 enable_testing()
 include(cmake/Raftkv.cmake)

@@ -53,7 +53,7 @@ StatusOr<bool> IsBucketInHost(const std::string& typed_style, const S3Address& a
   });
   if (style.empty() || style == "auto") {
     // AWS's certificate does not cover a name with dots.
-    return address.endpoint.empty() && fits_host && address.bucket.find('.') == std::string::npos;
+    return address.endpoint.empty() && fits_host && !address.bucket.contains('.');
   }
   if (style == "path") return false;
   if (style != "virtual") {
@@ -109,7 +109,7 @@ StatusOr<S3Address> ParseS3Address(const PlaceOptions& options) {
   address.region =
       CleanPasted(FlagOrVariable(options.s3_region, {"AWS_REGION", "AWS_DEFAULT_REGION"}));
   if (address.region.empty()) address.region = "us-east-1";
-  if (!IsPlaceName(address.region) || address.region.find('.') != std::string::npos) {
+  if (!IsPlaceName(address.region) || address.region.contains('.')) {
     return InvalidArgument(
         "--backup-s3-region (or AWS_REGION or AWS_DEFAULT_REGION) must be a name such as "
         "eu-west-1");

@@ -165,9 +165,9 @@ StatusOr<std::string> StsServer(const PlaceOptions& options, const S3Address& ad
                          "--backup-s3-sts-endpoint (or AWS_ENDPOINT_URL_STS or AWS_ENDPOINT_URL)");
   }
   // Other stores may run under Amazon's names too, such as behind one of its load balancers.
-  const bool is_s3 = std::ranges::any_of(
-      std::array{"/s3.", ".s3.", "/s3-fips.", ".s3-fips."},
-      [&](const char* label) { return address.server.find(label) != std::string::npos; });
+  const bool is_s3 =
+      std::ranges::any_of(std::array{"/s3.", ".s3.", "/s3-fips.", ".s3-fips."},
+                          [&](const char* label) { return address.server.contains(label); });
   if (IsAmazonServer(address.server) && is_s3) {
     return "https://" + AmazonHost("sts", address.region);
   }

@@ -57,18 +57,18 @@ std::string Between(const std::string& text, std::string_view open, char close) 
 // "TEXT:{a,b}" or "ENUM:value in {a->0,b->1} OR {0,1}". The next three functions read that.
 
 std::string KindOfValue(const std::string& type, const std::string& flag) {
-  if (type.find("DURATION") != std::string::npos) return "DURATION";
+  if (type.contains("DURATION")) return "DURATION";
   const std::string base = type.substr(0, type.find(':'));
   if (base == "ENUM") return "TEXT";
   if (base != "INT" && base != "UINT" && base != "FLOAT") return base;
-  return flag.find("-bytes") != std::string::npos ? "BYTES" : "NUMBER";
+  return flag.contains("-bytes") ? "BYTES" : "NUMBER";
 }
 
 std::string BoundsOf(const std::string& type) {
   const std::vector<std::string> ends = absl::StrSplit(Between(type, " in [", ']'), " - ");
   double low = 0;
   double high = 0;
-  const bool is_one_range = ends.size() == 2 && type.find(" OR ") == std::string::npos;
+  const bool is_one_range = ends.size() == 2 && !type.contains(" OR ");
   if (!is_one_range || !absl::SimpleAtod(ends[0], &low) || !absl::SimpleAtod(ends[1], &high)) {
     return "";
   }
@@ -80,9 +80,7 @@ std::string ChoicesOf(const std::string& type, const std::string& description) {
   const std::string list = Between(type.substr(0, type.find(" OR ")), "{", '}');
   std::vector<std::string> choices = absl::StrSplit(list, ',', absl::SkipEmpty());
   for (std::string& choice : choices) choice = choice.substr(0, choice.find("->"));
-  const auto is_told = [&](const std::string& choice) {
-    return description.find(choice) != std::string::npos;
-  };
+  const auto is_told = [&](const std::string& choice) { return description.contains(choice); };
   return std::ranges::all_of(choices, is_told) ? "" : "One of " + Join(choices, ", ");
 }
 

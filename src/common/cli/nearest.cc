@@ -43,7 +43,7 @@ NearestName FindNearest(std::string_view name, const std::vector<std::string>& n
   std::string nearest;
   size_t least = SIZE_MAX;
   for (const std::string& other : names) {
-    const bool is_part = other.find(folded) != std::string::npos;
+    const bool is_part = other.contains(folded);
     const size_t edits_min =
         std::max(folded.size(), other.size()) - std::min(folded.size(), other.size());
     if (!is_part && edits_min >= least) continue;
@@ -66,7 +66,7 @@ std::optional<std::string> Suggest(std::string_view name, const std::vector<std:
     // Two edits turn any short word into another.
     const bool is_misspelt = distance(other) <= std::max(folded.size(), other.size()) / 3;
     const bool is_part = std::min(folded.size(), other.size()) >= kPartMin &&
-                         (other.find(folded) != std::string::npos || folded.starts_with(other));
+                         (other.contains(folded) || folded.starts_with(other));
     if (is_misspelt || is_part) likely.push_back(other);
   }
   if (likely.empty()) return std::nullopt;

@@ -10,7 +10,7 @@ std::string ToBase64(std::string_view bytes) {
 
 std::optional<std::string> FromBase64(std::string_view text) {
   // Abseil would take a NUL for the end of the text.
-  if (text.find('\0') != std::string_view::npos) return std::nullopt;
+  if (text.contains('\0')) return std::nullopt;
   const absl::string_view input(text.data(), text.size());
   std::string bytes;
   if (absl::Base64Unescape(input, &bytes) || absl::WebSafeBase64Unescape(input, &bytes)) {

@@ -217,7 +217,7 @@ std::optional<int64_t> ParseSpanMs(std::string_view text) {
 
 StatusOr<int64_t> ParseMoment(std::string_view text, int64_t now_ms) {
   const std::string quoted = "'" + std::string(text) + "' ";
-  const bool is_text = text.find('\0') == std::string_view::npos;
+  const bool is_text = !text.contains('\0');
   const StatusOr<int64_t> time_ms = ParseAnyMoment(is_text ? WithoutWrapping(text) : "", now_ms);
   if (!time_ms.ok()) return InvalidArgument(quoted + time_ms.status().message());
   // The text may come from a machine whose clock is a little ahead.

@@ -36,7 +36,7 @@ bool IsPlainNumber(const std::string& text) {
 std::string NoDuration(const std::string& text) {
   // Whoever wrote 1M for a month must not be led to write 1m.
   const bool may_be_long =
-      text.find_first_of("MdDwWyY") != std::string::npos || text.find("mo") != std::string::npos;
+      text.find_first_of("MdDwWyY") != std::string::npos || text.contains("mo");
   return "'" + text + "' is no duration; write it like 5s, 500ms or 1m30s" +
          (may_be_long ? " (m means minutes; 31 days are 744h)" : "");
 }
@@ -45,7 +45,7 @@ std::string NoDuration(const std::string& text) {
 
 std::optional<std::chrono::nanoseconds> ParseDuration(std::string_view text) {
   constexpr absl::Duration kMax = absl::Hours(250 * 365 * 24);
-  if (text.find('\0') != std::string_view::npos) return std::nullopt;
+  if (text.contains('\0')) return std::nullopt;
   // Go writes microseconds with the micro sign, and reads the Greek letter too.
   std::string rest = absl::StrReplaceAll(Stripped(text), {{"\u00b5s", "us"}, {"\u03bcs", "us"}});
   absl::Duration duration;

@@ -48,7 +48,7 @@ std::string FromUtf16(std::string_view text) {
 std::string NormalizeText(std::string saved) {
   if (IsUtf16(saved)) saved = FromUtf16(saved);
   if (saved.starts_with(kUtf8Mark)) saved.erase(0, kUtf8Mark.size());
-  if (saved.find('\n') == std::string::npos) std::ranges::replace(saved, '\r', '\n');
+  if (!saved.contains('\n')) std::ranges::replace(saved, '\r', '\n');
   absl::StrReplaceAll({{"\r\n", "\n"}}, &saved);
   return saved;
 }

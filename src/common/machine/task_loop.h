@@ -11,7 +11,7 @@ namespace raftkv {
 class TaskLoop {
  public:
   using Clock = std::chrono::steady_clock;
-  using Task = std::function<void()>;
+  using Task = std::move_only_function<void()>;
   // Names a task that SetTimer was given.
   using Timer = std::pair<Clock::time_point, uint64_t>;
 

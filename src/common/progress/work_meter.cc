@@ -79,9 +79,7 @@ void ReadThreadState(int thread, ThreadSample* sample) {
   std::ifstream file("/proc/self/task/" + std::to_string(thread) + "/stat");
   std::string line;  // "ID (NAME) STATE ..."
   std::getline(file, line);
-  const auto has = [&line](const std::string& part) {
-    return line.find(part) != std::string::npos;
-  };
+  const auto has = [&line](const std::string& part) { return line.contains(part); };
   if (has(") R ")) sample->state = ThreadSample::State::kRunning;
   if (has(") D ")) sample->state = ThreadSample::State::kInDiskWait;
   for (const auto& [name, worker] : kBackgroundThreads) {

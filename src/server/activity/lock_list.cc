@@ -146,8 +146,7 @@ class LockFinder {
   }
 
   Status Add(store::KeyVersion version, size_t prefix_bytes) {
-    if (version.lease == 0 && version.key.find("/leases/") == std::string_view::npos)
-      return Status::Ok();
+    if (version.lease == 0 && !version.key.contains("/leases/")) return Status::Ok();
     RAFTKV_RETURN_IF_ERROR(view_->LoadValue(&version));
     if (version.value.starts_with(decode::kKubernetesMagic)) {
       AddIfKubernetesLease(version);  // its events have leases too, but are no locks

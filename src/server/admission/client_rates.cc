@@ -36,7 +36,7 @@ std::string_view NameByKind(const rpc::ConnectionOwner& client, raftkvpb::Client
   // A port that serves both versions of IP sees 10.0.0.7 as [::ffff:10.0.0.7].
   constexpr std::string_view kMapped = "[::ffff:";
   const std::string_view host = client.host;
-  if (!host.starts_with(kMapped) || host.find('.') == std::string_view::npos) return host;
+  if (!host.starts_with(kMapped) || !host.contains('.')) return host;
   return host.substr(kMapped.size(), host.size() - kMapped.size() - 1);
 }
 

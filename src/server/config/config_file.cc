@@ -43,7 +43,7 @@ StatusOr<std::string> LoadConfigFile(const std::string& path) {
 
 StatusOr<Settings> ReadConfigText(std::string text, const KnownFlags& flags, StraySpaces spaces) {
   text = NormalizeText(std::move(text));
-  if (text.find('\0') != std::string::npos) {
+  if (text.contains('\0')) {
     return InvalidArgument("it is not a text file; save it as UTF-8");
   }
   if (spaces == StraySpaces::kIgnored) {

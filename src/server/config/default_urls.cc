@@ -28,7 +28,7 @@ bool MayNeedDefaultHttpPort(const MemberOptions& member) {
 }  // namespace
 
 Url WithLoopback(const std::string& flag, Url url, std::vector<std::string>* warnings) {
-  const bool is_ipv6 = url.host.find(':') != std::string::npos;
+  const bool is_ipv6 = url.host.contains(':');
   return WithHost(flag, std::move(url), is_ipv6 ? "::1" : "127.0.0.1", warnings);
 }
 

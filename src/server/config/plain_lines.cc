@@ -49,14 +49,14 @@ PlainLines ReadPlainLines(const std::string& text) {
   std::string line;
   int line_of_backslash = 1;
   for (int number = 1; std::getline(in, line); ++number) {
-    if (line.find('\\') != std::string::npos) line_of_backslash = number;
+    if (line.contains('\\')) line_of_backslash = number;
     CLI::detail::trim(line);
     const std::string key = KeyInLine(line);
     if (const std::optional<std::string> problem = QuoteProblem(line)) {
       return {{}, number, problem->empty() ? "" : *problem + " in the value of '" + key + "'"};
     }
     const auto [first, is_new] = lines.emplace(key, std::pair(number, line));
-    if (is_new || key.empty() || line.find('=') == std::string::npos) continue;
+    if (is_new || key.empty() || !line.contains('=')) continue;
     return {{},
             number,
             "'" + key + "' is set already, in line " + std::to_string(first->second.first) +

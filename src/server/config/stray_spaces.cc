@@ -16,7 +16,7 @@
 namespace raftkv::server {
 namespace {
 
-bool IsAnyOf(char c, std::string_view set) { return set.find(c) != std::string_view::npos; }
+bool IsAnyOf(char c, std::string_view set) { return set.contains(c); }
 
 bool IsPlainBlank(std::string_view text) {
   return text.find_first_not_of(" \t") == std::string_view::npos;

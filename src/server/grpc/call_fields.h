@@ -35,7 +35,7 @@ struct CallFields {
       if (!timeout) has_malformed_timeout = true;
     } else if (name == "user-agent") {
       library.is_cpp = value.starts_with("grpc-c++/");
-      library.is_go = value.find("grpc-go/") != std::string_view::npos;
+      library.is_go = value.contains("grpc-go/");
     } else if (name == "client-api-version") {
       library.etcd_minor = EtcdMinorOf(value);
     } else if (name == "hasleader") {

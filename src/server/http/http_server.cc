@@ -23,11 +23,9 @@ void HttpServer::Take(bool at_client_port, rpc::Accepted accepted) {
     rpc::CloseAccepted(accepted.socket, accepted.slot.get());
     return;
   }
-  // std::function wants what it holds to be copyable.
-  resources_.loop.Post(
-      [this, at_client_port, shared = std::make_shared<rpc::Accepted>(std::move(accepted))] {
-        Add(std::move(*shared), at_client_port);
-      });
+  resources_.loop.Post([this, at_client_port, accepted = std::move(accepted)]() mutable {
+    Add(std::move(accepted), at_client_port);
+  });
 }
 
 void HttpServer::Add(rpc::Accepted accepted, bool at_client_port) {

@@ -13,7 +13,7 @@ using FileSizes = std::map<std::string, uint64_t>;
 FileSizes Manifests(const SimDisk& disk) {
   FileSizes sizes;
   for (const std::string& path : disk.Files()) {
-    if (path.find("/MANIFEST-") != std::string::npos) sizes[path] = disk.Find(path)->data.size();
+    if (path.contains("/MANIFEST-")) sizes[path] = disk.Find(path)->data.size();
   }
   return sizes;
 }

@@ -15,12 +15,12 @@ void AwaitPost(sem_t* semaphore) {
 
 }  // namespace
 
-Coroutine::Coroutine(SimEnv* env, std::function<void()> run) {
+Coroutine::Coroutine(SimEnv* env, std::move_only_function<void()> run) {
   sem_init(&resumed_, 0, 0);
   sem_init(&paused_, 0, 0);
   // Within a Scope, seams.cc would run the new thread's function at once, on this thread.
   const SimEnv::Scope outside(nullptr);
-  thread_ = std::thread([this, env, run = std::move(run)] {
+  thread_ = std::thread([this, env, run = std::move(run)]() mutable {
     AwaitPost(&resumed_);
     SeedRocksDb(1);  // or it would take the thread's id
     try {

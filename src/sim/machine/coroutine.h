@@ -16,7 +16,7 @@ namespace raftkv::sim {
 class Coroutine {
  public:
   // `run` begins at the first Resume, within a Scope of `env`.
-  Coroutine(SimEnv* env, std::function<void()> run);
+  Coroutine(SimEnv* env, std::move_only_function<void()> run);
   // The function must have ended.
   ~Coroutine();
   Coroutine(const Coroutine&) = delete;

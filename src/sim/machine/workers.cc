@@ -22,7 +22,7 @@ SimWorkers::Kind SimWorkers::KindOf(std::string_view pool) {
   return pool == "local-events" ? kLoop : kReaders;
 }
 
-void SimWorkers::Post(Kind kind, std::function<void()> work) {
+void SimWorkers::Post(Kind kind, std::move_only_function<void()> work) {
   queues_[kind].push_back(std::move(work));
 }
 
@@ -36,7 +36,7 @@ void SimWorkers::Run(Kind kind) {
   for (size_t count = kind == kSlow ? 1 : queue.size(); count > 0 && !queue.empty(); --count) {
     const auto next =
         queue.begin() + (kind == kLoop ? 0 : static_cast<ptrdiff_t>(rng_.Below(queue.size())));
-    const std::function<void()> work = std::move(*next);
+    std::move_only_function<void()> work = std::move(*next);
     queue.erase(next);
     work();
   }
@@ -49,7 +49,7 @@ void SimWorkers::Drop(Kind kind) {
 
 // A thread that waits for a condition looks at it again, as after a spurious wake-up.
 void SimWorkers::ResumeThreads() {
-  for (std::function<void()>& work : std::exchange(queues_[kPausing], {}))
+  for (std::move_only_function<void()>& work : std::exchange(queues_[kPausing], {}))
     threads_.emplace_back(env_, std::move(work));
   const auto forget_ended = [this] {
     resumed = nullptr;

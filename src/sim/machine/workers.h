@@ -32,7 +32,7 @@ class SimWorkers {
   ~SimWorkers();
 
   static Kind KindOf(std::string_view pool);
-  void Post(Kind kind, std::function<void()> work);
+  void Post(Kind kind, std::move_only_function<void()> work);
   bool Has(Kind kind) const;
   // Runs some work of this kind. Throws what the work throws.
   void Run(Kind kind);
@@ -47,7 +47,7 @@ class SimWorkers {
 
   SimEnv* const env_;
   Rng rng_;
-  std::array<std::deque<std::function<void()>>, kKinds> queues_;
+  std::array<std::deque<std::move_only_function<void()>>, kKinds> queues_;
   std::list<Coroutine> threads_;
 };
 

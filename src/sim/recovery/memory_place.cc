@@ -42,7 +42,7 @@ StatusOr<std::vector<backup::StoredFile>> MemoryPlace::List(const std::string& f
   for (auto file = files_.upper_bound(prefix + after);
        file != files_.end() && file->first.starts_with(prefix); ++file) {
     const std::string file_name = file->first.substr(prefix.size());
-    if (file_name.find('/') == std::string::npos) found.push_back({file_name, file->second.size()});
+    if (!file_name.contains('/')) found.push_back({file_name, file->second.size()});
   }
   return found;
 }

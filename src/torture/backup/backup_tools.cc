@@ -44,7 +44,7 @@ StatusOr<BackupTools> BackupTools::Make(const std::string& raftkvd, const std::s
   tools.home_ = directory + "/backup-XXXXXX";
   if (mkdtemp(tools.home_.data()) == nullptr) return SystemError("make " + tools.home_);
   const StatusOr<std::string> help = tools.Call({raftkvd, "--help"});
-  if (help.ok() && help->find("--backup-to") != std::string::npos) return tools;
+  if (help.ok() && help->contains("--backup-to")) return tools;
   std::error_code error;
   std::filesystem::remove_all(tools.home_, error);
   return Status(Code::kNotFound, raftkvd + " has no --backup-to");
@@ -67,7 +67,7 @@ StatusOr<std::string> BackupTools::Call(const std::vector<std::string>& command)
   std::string said{std::istreambuf_iterator<char>(file), {}};
   if (*status == 0) return said;
   const bool is_of_machine = (WIFSIGNALED(*status) && WTERMSIG(*status) == SIGKILL) ||
-                             said.find("No space left on device") != std::string::npos;
+                             said.contains("No space left on device");
   return Status(is_of_machine ? Code::kResourceExhausted : Code::kUnavailable,
                 Join(command, " ") + " ended with " + HowItEnded(*status) + ": " + said);
 }

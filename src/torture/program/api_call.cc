@@ -129,7 +129,7 @@ std::vector<std::string> ApiCall::TakeMessages(std::string* body, bool is_end) c
     }
   } else {
     const bool has_lines = method_ == ApiMethod::kWatch || method_ == ApiMethod::kRenew;
-    while (has_lines && rest.find('\n') != std::string_view::npos) {
+    while (has_lines && rest.contains('\n')) {
       rest.remove_prefix(messages.emplace_back(rest.substr(0, rest.find('\n'))).size() + 1);
     }
     if (is_end) messages.emplace_back(std::exchange(rest, {}));
@@ -168,7 +168,7 @@ void ApiCall::ReadRequest(const std::string& bytes, const std::vector<std::strin
     if (method_ != ApiMethod::kPut && method_ != ApiMethod::kDelete) return;
     writes.Add(PercentDecode(path_.substr(kRestKeys.size())).value_or(""), "");
     request_.puts = method_ == ApiMethod::kPut;
-    request_.uses_lease = query_.find("ttl=") != std::string::npos;
+    request_.uses_lease = query_.contains("ttl=");
     return;
   }
   if (method_ == ApiMethod::kPut) writes.Add(Decode<pb::PutRequest>(bytes));
@@ -221,7 +221,7 @@ ResponseFacts ApiCall::ReadRestResponse(const std::string& bytes) {
                          ? std::strtoll(response_headers_["x-raftkv-lease"].c_str(), nullptr, 10)
                          : 0};
   }
-  if (!HasSucceeded()) return {.is_compacted = bytes.find("\"out_of_range\"") != std::string::npos};
+  if (!HasSucceeded()) return {.is_compacted = bytes.contains("\"out_of_range\"")};
   if (!bytes.starts_with("data:")) return {.is_compacted = bytes == "event: compacted"};
   const auto data =
       nlohmann::json::parse(bytes.substr(bytes.find(':') + 1), nullptr, /*allow_exceptions=*/false);

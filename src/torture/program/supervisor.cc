@@ -34,7 +34,7 @@ Status CheckRunnable(const std::string& name) {
     return std::filesystem::is_regular_file(path, error) && access(path.c_str(), X_OK) == 0;
   };
   const bool exists = access(name.c_str(), F_OK) == 0;
-  if (name.find('/') != std::string::npos) {
+  if (name.contains('/')) {
     if (is_program(name)) return Status::Ok();
     return {Code::kNotFound,
             exists ? name + " is not an executable file" : "there is no program " + name};

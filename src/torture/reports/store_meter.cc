@@ -7,9 +7,7 @@
 namespace raftkv::torture {
 namespace {
 
-bool LineHas(std::string_view line, std::string_view words) {
-  return line.find(words) != std::string_view::npos;
-}
+bool LineHas(std::string_view line, std::string_view words) { return line.contains(words); }
 
 }  // namespace
 

@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 import urllib.request
@@ -18,7 +19,8 @@ from harness.wait import wait_until
 PRESET = BIN_DIR.resolve().parent.name
 # Without what an outer make has set, such as its own PREFIX. ccache tells locales apart.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if re.fullmatch("HOME|LANG|LC_.*", name)}
-ENVIRONMENT["PATH"] = "/usr/sbin:/usr/bin:/sbin:/bin"
+TOOLCHAIN = [os.path.dirname(path) for path in map(shutil.which, ("c++", "cmake")) if path]
+ENVIRONMENT["PATH"] = ":".join([*TOOLCHAIN, "/usr/sbin:/usr/bin:/sbin:/bin"])
 
 needs_build = pytest.mark.skipif(BIN_DIR.resolve() != REPO / "build" / PRESET / "bin",
                                  reason="RAFTKV_BIN_DIR is not in a build of this checkout")

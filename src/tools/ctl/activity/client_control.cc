@@ -159,7 +159,7 @@ void ClientControl::AddClientFlags(CLI::App* command) {
 StatusOr<ClientLimit> ClientControl::ReadClient() const {
   const int given = (user_ ? 1 : 0) + (certificate_ ? 1 : 0) + (address_ ? 1 : 0);
   // The message must not repeat what may be a password.
-  if (user_ && (given > 1 || user_->find(':') != std::string::npos)) {
+  if (user_ && (given > 1 || user_->contains(':'))) {
     return InvalidArgument(
         std::string("here --user names the client, in place of --certificate or --address; ") +
         kLoginFirst);

@@ -175,7 +175,7 @@ StatusOr<std::string> RestoreToDirectory(const Output& output, BackupSourceFlags
   std::string text = "restored revision " + std::to_string(moment.revision) + ", last changed " +
                      FormatMoment(moment.time_ms) + ", into " + data_dir + "; ";
   // "1h ago" and "the newest" mean something else a minute later.
-  if (flags.initial_cluster.find(',') != std::string::npos && !target.revision) {
+  if (flags.initial_cluster.contains(',') && !target.revision) {
     text += "all members need the same state, so give the others --to '" +
             FormatMoment(moment.time_ms) + "'; ";
   }

@@ -80,7 +80,7 @@ bool ChangeSearch::Fits(const store::Change& change, int64_t time_ms) const {
   if (time_ms != 0 && time_ms < query_.since.time_ms.value_or(0)) return false;
   if (query_.deleted_only && !change.version.tombstone) return false;
   const auto has_text = [this](const store::KeyVersion& version) {
-    return version.value.find(query_.grep) != std::string_view::npos;
+    return version.value.contains(query_.grep);
   };
   return has_text(change.version) || (change.replaced && has_text(*change.replaced));
 }

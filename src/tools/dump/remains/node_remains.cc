@@ -229,8 +229,7 @@ class NodeReader {
     if (former.ok()) out_->former_clusters.assign(former->ids.begin(), former->ids.end());
     // RocksDB writes a random UUID there.
     RAFTKV_ASSIGN_OR_RETURN(const std::string uuid, ReadStartOf(db_path_ + "/IDENTITY", 36));
-    if (!uuid.empty() && uuid.find('\0') == uuid.npos)
-      out_->secret = store::Sha256().Digest(uuid + fence);
+    if (!uuid.empty() && !uuid.contains('\0')) out_->secret = store::Sha256().Digest(uuid + fence);
     return Status::Ok();
   }
 
