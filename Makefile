@@ -49,7 +49,7 @@ image: ## Build the container image, as an archive in build/image: make image [B
 	@scripts/install-deps --image
 	@scripts/build-image "$$BUILD" "$$FORMAT"
 
-dist: ## Build an archive that runs on any x86-64 Linux with glibc 2.28 (build/dist); needs micromamba, mamba or conda
+dist: ## Build an archive that runs on any x86-64 Linux with glibc 2.34 (build/dist); needs micromamba, mamba or conda
 	@scripts/build conda packaged
 	@build/conda-clients/bin/python3 packaging/dist.py build/dist
 
@@ -190,7 +190,7 @@ test-debian13: ## As root: try only make run and make test, on a fresh Debian 13
 	@scripts/install-deps --distros
 	@RAFTKV_RELEASES=trixie tests/distros/run run test
 
-test-dist: dist ## Use the archive of make dist in a root that has only glibc 2.28 and a shell; needs bubblewrap
+test-dist: dist ## Use the archive of make dist in a root that has only glibc 2.34 and a shell; needs bubblewrap
 	@scripts/conda-env --shell
 	@cd tests/e2e && ../../build/conda-clients/bin/python3 -B -m pytest -q platforms/test_dist.py
 

@@ -5,7 +5,7 @@ channels:
   - nodefaults
 dependencies:
   - gxx_linux-64=16
-  - sysroot_linux-64=2.28  # the oldest glibc on which the programs run
+  - sysroot_linux-64=2.34  # the oldest glibc on which the programs run; 2.28 lacks pthread_cond_clockwait
   - cmake>=4.4
   - ninja
   - pkg-config

@@ -43,6 +43,10 @@ def test_a_program_calls_fortified_functions(name: str) -> None:
     assert any(symbol.endswith("_chk") for symbol in imports_of(name))
 
 
+def test_the_servers_timers_do_not_follow_the_wall_clock() -> None:
+    assert "pthread_cond_clockwait" in imports_of("raftkvd")
+
+
 def test_every_unit_is_compiled_with_stack_protection() -> None:
     """An ELF file does not show stack clash protection, and one protected library is enough to import a symbol."""
     units = json.loads((BUILD / "compile_commands.json").read_text())

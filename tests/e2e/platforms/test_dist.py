@@ -1,4 +1,4 @@
-"""The build with conda-forge's libraries, in a root that has only glibc 2.28 and a shell. make test-dist runs it."""
+"""The build with conda-forge's libraries, in a root that has only glibc 2.34 and a shell. make test-dist runs it."""
 
 import json
 import os
@@ -52,7 +52,7 @@ def in_bare_root(unpacked, tmp_path):
 
 
 def test_only_glibc_comes_from_the_system(installed):
-    assert "version 2.28" in run(*installed.sandbox, "/lib64/libc.so.6")
+    assert "version 2.34" in run(*installed.sandbox, "/lib64/libc.so.6")
     for program in ("raftkvd", "raftkvctl", "raftkv-dump", "raftkv-check", "raftkv-bench", "raftkv-torture"):
         assert program in installed.run(program, "--help")
         loaded = run(*installed.type(f"env LD_TRACE_LOADED_OBJECTS=1 {program}"))
