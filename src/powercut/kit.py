@@ -35,7 +35,8 @@ def find_kit(own_folder: pathlib.Path, bin_folder: pathlib.Path, kernel_root: pa
     """`etcd` has the name or path of etcd, if the run needs it."""
     if platform.machine() != "x86_64":
         raise CannotRun("this test needs an x86-64 machine")
-    programs = {name: bin_folder / name for name in ("raftkvd", "raftkvctl", "raftkv-dump")}
+    # ldd finds a program's own libraries only from where it really is, not from a link such as /usr/bin/raftkvd.
+    programs = {name: (bin_folder / name).resolve() for name in ("raftkvd", "raftkvctl", "raftkv-dump")}
     for name, path in programs.items():
         if not os.access(path, os.X_OK):
             raise CannotRun(f"{bin_folder} has no {name}; install raftkv-server, or name another folder with --bin")

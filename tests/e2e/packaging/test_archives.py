@@ -24,6 +24,8 @@ def test_the_packages_name_what_they_contain(tmp_path):
         assert sources == re.findall(r"^(\S+ \(= \S+\)): ", licences, re.M)
         sbom = json.loads((tmp_path / name / "usr/share/doc" / name / "sbom.cdx.json").read_text())
         assert set(sources) < {f"{library['name']} (= {library['version']})" for library in sbom["components"]}
+        runtime = tmp_path / name / "usr/lib/raftkv" / f"{name.removeprefix('raftkv-')}-runtime"
+        assert {file.name for file in runtime.iterdir()} == {"libstdc++.so.6", "libgcc_s.so.1"}
     for file in ("etc/raftkv/raftkv.toml", "usr/lib/systemd/system/raftkv.service", "usr/bin/raftkv-local"):
         assert (tmp_path / "raftkv-server" / file).is_file()
 

@@ -1,5 +1,6 @@
 """`make install` of the build that is there. test_from_source.py begins with a clone."""
 
+import glob
 import os
 
 import pytest
@@ -22,6 +23,9 @@ def test_the_installed_programs_work_without_the_checkout(tmp_path):
     make("install", "PREFIX=~/Ann's programs/", env={**ENVIRONMENT, "HOME": str(home)})
     assert os.listdir(home) == ["Ann's programs"]
     sandbox = ["bwrap", "--die-with-parent", "--dev-bind", "/", "/", "--tmpfs", REPO, "--chdir", work]
+    # The programs must bring their C++ library, because the system's may be too old.
+    for file in ("/etc/ld.so.cache", *glob.glob("/usr/lib/*/libstdc++.so.6")):
+        sandbox += ["--ro-bind", "/dev/null", os.path.realpath(file)]
     installed = Installation(sandbox, home / "Ann's programs", work)
     installed.check_cluster_page_and_dump()
     for arguments, message in ((["--port", "65530"], "from 1 to 65527"), (["--port"], "needs a number"),
