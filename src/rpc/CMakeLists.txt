@@ -4,4 +4,4 @@ pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 raftkv_library(raftkv_rpc
   SOURCES byte_queue.cc byte_stream.cc call_headers.cc connect.cc connection.cc event_loop.cc
           goaway_filter.cc server.cc stream.cc unpack.cc
-  DEPENDS raftkv_common raftkv_tls PkgConfig::NGHTTP2 ZLIB::ZLIB)
+  DEPENDS raftkv_rooms raftkv_tls PkgConfig::NGHTTP2 ZLIB::ZLIB)

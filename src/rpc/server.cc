@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "common/log.h"
-#include "common/machine/memory_hold.h"
 #include "rpc/connect.h"
+#include "server/admission/rooms/memory_hold.h"
 
 namespace raftkv::rpc {
 namespace {
@@ -38,11 +38,7 @@ class Server::Client final : public EventLoop::Socket {
                      .accept = [this] { return Accept(); },
                      .wants_to_send = [this] { FlushSoon(); },
                      .has_room_for = [this](size_t bytes) { return HasRoomFor(bytes); },
-                     .on_full =
-                         [this] {
-                           server_->group_->memory->CountRefusal(MemoryBudget::kConnections,
-                                                                 holder());
-                         },
+                     .on_full = [this] { server_->room_->NoteRefusal(holder()); },
                      .traffic = &server->traffic_}) {
     NoticeSilence(socket_, kClientSilenceMax);
     begin_timer_ = server_->loop_->SetTimer(EventLoop::Clock::now() + kBeginMax, [this] {
@@ -86,9 +82,7 @@ class Server::Client final : public EventLoop::Socket {
 
   void Flush() override {
     is_to_flush_ = false;
-    // The buffers that make a few clients fast would take ten times what is counted for each.
-    const MemoryBudget& memory = server_->memory();
-    connection_.KeepBuffers(memory.used(MemoryBudget::kClients) < memory.limit_bytes() / 256);
+    connection_.KeepBuffers(server_->room_->MayKeepSpares());
     if (!connection_.Send()) {
       server_->Remove(this);
       return;
@@ -109,15 +103,9 @@ class Server::Client final : public EventLoop::Socket {
   }
 
   bool HasRoomFor(size_t bytes) {
-    MemoryBudget& memory = *server_->group_->memory;
     buffers_.SetHolder(holder());
     CountBuffered();
-    // Half, because a message is copied when it is decoded, and its buffer grows ahead of it.
-    const uint64_t wanted = memory.used(MemoryBudget::kConnections) + bytes;
-    const bool fits = wanted <= memory.RoomFor(MemoryBudget::kConnections) / 2 ||
-                      wanted <= memory.SpareBytes() || buffers_.GrowFromReserve(bytes);
-    if (!fits) memory.CountRefusal(MemoryBudget::kConnections, holder());
-    return fits;
+    return server_->room_->Admit(&buffers_, bytes, holder());
   }
 
   void FlushSoon() {
@@ -160,7 +148,7 @@ class Server::Client final : public EventLoop::Socket {
   EventLoop::Timer begin_timer_;
   uint32_t events_ = EPOLLIN;
   size_t buffered_bytes_ = 0;  // as the server has counted them
-  MemoryHold buffers_{server_->group_->memory, MemoryBudget::kConnections};
+  MemoryHold buffers_{server_->room_->memory, MemoryBudget::kConnections};
   bool is_to_flush_ = false;
   std::shared_ptr<const Caller> caller_;
   Connection connection_;  // last: its calls use the rest
@@ -181,8 +169,8 @@ void Server::Take(Accepted accepted) {
 
 bool Server::MakeRoomFor(const Accepted& accepted) {
   if (options_.connections_max == 0 || clients_.size() < options_.connections_max) return true;
-  if (accepted.slot != nullptr) accepted.slot->ReportFullServer();
   Client* const first = std::ranges::min(clients_, {}, &Client::rank);
+  if (accepted.slot != nullptr) accepted.slot->ReportFullServer(/*is_refused=*/first->has_calls());
   if (first->has_calls()) return false;
   Remove(first);
   return true;
@@ -218,21 +206,17 @@ size_t Server::connections() {
 void Server::CountBuffered(size_t before, size_t after) {
   if (before == after) return;
   buffered_bytes_ += after - before;
-  group_->buffered_bytes.fetch_add(after - before, std::memory_order_relaxed);
+  room_->Count(before, after);
 }
 
-// Only a server that has more than its part acts, so that no modest client pays for another loop's.
 void Server::RemoveLargestIfFull() {
-  const size_t max =
-      std::min<size_t>(options_.buffered_bytes_max, group_->memory->pool_bytes() / 3 * 2);
-  if (buffered_bytes_ <= max / group_->servers || group_->buffered_bytes <= max) return;
-  if (group_->buffered_bytes <= options_.buffered_bytes_max && !group_->memory->IsShort()) return;
+  if (!room_->IsOverfull(buffered_bytes_)) return;
   Client* const largest = std::ranges::max(clients_, {}, &Client::buffered_bytes);
   LogWarning(
       "closed the connection of {}: unfinished requests and unread answers take too much memory, "
       "and it had the most ({} bytes)",
       largest->address(), largest->buffered_bytes());
-  group_->memory->refusals().Note(Limit::kBufferMemory, largest->holder().client);
+  room_->NoteRefusal(largest->holder());
   Remove(largest);
 }
 

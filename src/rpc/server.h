@@ -12,11 +12,11 @@
 #include <string>
 #include <unordered_set>
 
-#include "common/machine/memory_budget.h"
 #include "common/shares/holder.h"
 #include "rpc/byte_stream.h"
 #include "rpc/connection.h"
 #include "rpc/event_loop.h"
+#include "server/admission/rooms/buffer_room.h"
 #include "tls/certificate.h"
 
 namespace raftkv::rpc {
@@ -36,13 +36,6 @@ struct Caller {
   mutable Holder holder;
 };
 
-// Holds what the servers of one port share, each of which has its own loop.
-struct ServerGroup {
-  size_t servers = 1;
-  MemoryBudget* memory = StandaloneBudget();
-  std::atomic<size_t> buffered_bytes{0};
-};
-
 class Server {
  public:
   // Makes the stream for a new call. Runs on the loop's thread.
@@ -50,14 +43,13 @@ class Server {
 
   struct Options {
     size_t message_bytes_max = 0;  // the limit for one message from a client
-    // When all connections of the group buffer more than this, those that buffer most are closed.
-    size_t buffered_bytes_max = size_t{2} << 30;
     // If true, connections that have made a call go first when the loop is overloaded.
     bool is_urgent = false;
     // If not 0, idle connections are expendable, and a new one replaces one beyond this many.
     size_t connections_max = 0;
     int32_t stream_window = kStreamWindow;  // see Connection::Options
-    ServerGroup* group = nullptr;           // must outlive the server; null: it is alone
+    // The servers of one port share this, and it must outlive them. Null: the server is alone.
+    BufferRoom* room = nullptr;
   };
 
   // Serves calls on `loop`, which must outlive this object.
@@ -71,7 +63,7 @@ class Server {
   // Returns about how many connections it has. Thread-safe.
   size_t connections();
   const Traffic& traffic() const { return traffic_; }
-  const MemoryBudget& memory() const { return *group_->memory; }
+  const BufferRoom& room() const { return *room_; }
 
   // Refuses new calls, waits until `deadline` for those in progress, and closes all connections.
   // The loop must be running. Do not call this on the loop's thread. Idempotent.
@@ -90,8 +82,8 @@ class Server {
   EventLoop* const loop_;
   const Options options_;
   const Accept accept_;
-  ServerGroup own_group_;
-  ServerGroup* const group_ = options_.group != nullptr ? options_.group : &own_group_;
+  BufferRoom own_room_;
+  BufferRoom* const room_ = options_.room != nullptr ? options_.room : &own_room_;
   Traffic traffic_;
 
   // Used by the loop's thread only.

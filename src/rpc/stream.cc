@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "common/etcd_errors.h"
-#include "common/machine/memory_budget.h"
 #include "rpc/connection.h"
 #include "rpc/unpack.h"
+#include "server/admission/rooms/memory_budget.h"
 
 namespace raftkv::rpc {
 namespace {

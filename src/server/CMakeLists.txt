@@ -26,11 +26,10 @@ raftkv_library(raftkv_replica
           watch/watch_hub.cc watch/watch_hub_catch_up.cc watch/watch_hub_events.cc watch/watch_index.cc watch/watch_stream.cc
           lease/expiry_pace.cc lease/lease_keeper.cc lease/lease_member.cc lease/lease_relay.cc
           lease/lease_owners.cc lease/overdue_leases.cc
-          scan/scan_scheduler.cc
           health/health.cc health/health_judge.cc health/work_trend.cc replica/replica_health.cc replica/replica_holds.cc
           health/leader_preference.cc replica/replica_sites.cc replica/site_rules.cc
           replica/forwards.cc replica/pending_reads.cc replica/proposals.cc
-  DEPENDS raftkv_datadir)
+  DEPENDS raftkv_datadir raftkv_rooms)
 
 # The work that a member does by itself, which the simulator also runs.
 raftkv_library(raftkv_jobs
@@ -60,7 +59,7 @@ raftkv_library(raftkv_server
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
     grpc/stall_timer.cc net/connection_room.cc node/memory_keeper.cc
     admission/admission.cc admission/call_memory.cc admission/call_pacer.cc admission/client_rates.cc
-    admission/field_checks.cc admission/lease_room.cc admission/pace.cc admission/parse_request.cc
+    admission/field_checks.cc admission/pace.cc admission/parse_request.cc
     admission/quiet_writers.cc admission/quota_ledger.cc admission/quota_state.cc admission/request_shares.cc
     admission/txn_excerpt.cc admission/wire_fields.cc admission/write_order.cc admission/write_window.cc
     loop/lease_loop.cc loop/raft_access.cc loop/raft_loop.cc loop/watch_loop.cc
@@ -77,13 +76,12 @@ raftkv_library(raftkv_server
     upkeep/token_use_sync.cc
     http/gateway/answer_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
-    http/wire/resources.cc http/wire/turns.cc
     node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
     node/backup_disk.cc node/restore_report.cc node/relayed_call.cc metrics/site_metrics.cc
     activity/activity_recorder.cc activity/call_trace.cc activity/client_table.cc activity/event_journal.cc
     activity/key_space.cc activity/lock_list.cc activity/slow_log.cc activity/traffic.cc
     grpc/deferred_sender.cc http/gateway/long_json.cc http/long_text.cc
-    activity/refusal_log.cc api/monitor/client_control.cc net/connection_shares.cc
+    activity/refusal_log.cc api/monitor/client_control.cc
     api/methods.cc api/monitor/activity_api.cc api/monitor/member_survey.cc
     api/quotas/held_writes.cc api/quotas/quota_guard.cc api/quotas/quota_metrics.cc
     api/quotas/rules_api.cc

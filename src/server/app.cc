@@ -76,7 +76,8 @@ Status App::Open() {
   RAFTKV_ASSIGN_OR_RETURN(
       directory_, OpenNodeDirectory(options_, memory_, certificates_, descriptors_.tables_max,
                                     backup_place_.get(), stop_));
-  RAFTKV_ASSIGN_OR_RETURN(authentication_, OpenAuthentication(options_, identity().id, &metrics_));
+  RAFTKV_ASSIGN_OR_RETURN(
+      authentication_, OpenAuthentication(options_, identity().id, &memory_.refusals(), &metrics_));
   RAFTKV_RETURN_IF_ERROR(RecordStart(identity().data_dir, &directory_.started->data));
   // Not earlier: a start that is refused must leave the directory as it is.
   journal_.Open(identity().data_dir);

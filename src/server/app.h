@@ -10,11 +10,11 @@
 #include <string>
 
 #include "backup/place/place.h"
-#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "rpc/event_loop.h"
 #include "server/activity/event_journal.h"
 #include "server/activity/state_events.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/api/node_api.h"
 #include "server/config/options.h"
 #include "server/metrics/metrics.h"

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks from the sources what keeps the layers apart: who may include what (the table below is the
 layer DAG of docs/internals/architecture.md), how long a file and a folder may get, that unit tests do not sleep,
-and that no code depends on an error's text.
+that only admission refuses for lack of room, and that no code depends on an error's text.
 
 usage: check_layers.py REPOSITORY      prints one line a violation; exits 1 if there is any
 """
@@ -72,8 +72,9 @@ class Layer:
 ENGINE = ["common", "store/files", "store/engine"]
 STORE = [*ENGINE, "store/merges", "store/records", "store/rights", "store/live", "store/slices", "store/tables",
          "store/mvcc", "store/snapshot", "store"]
-MEMBER = [*STORE, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/health",
-          "server/replica", "server/watch", "server/lease", "server/scan"]
+ROOMS = "server/admission/rooms"
+MEMBER = [*STORE, ROOMS, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/health",
+          "server/replica", "server/watch", "server/lease"]
 SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "server/process", "server/view", "server/space",
           "server/snapshot", "server/peer", "server/admission", "server/loop", "server/upkeep", "server/backup", "server/jobs",
           "server/metrics", "server/activity", "server/api",
@@ -90,7 +91,7 @@ LAYERS = {
     "common/net": Layer(["common"], r"(?!)"),
     "decode": Layer(["decode", "common"], r"(google/protobuf|nlohmann|absl/(strings|time))/.*|fmt/core\.h"),
     "tls": Layer(["tls", "common"], r"(openssl|grpcpp|absl/strings)/.*"),
-    "rpc": Layer(["rpc", "tls", "common"], r"(openssl|nghttp2)/.*|(zlib|sys/epoll|sys/eventfd)\.h"),
+    "rpc": Layer(["rpc", "tls", ROOMS, "common"], r"(openssl|nghttp2)/.*|(zlib|sys/epoll|sys/eventfd)\.h"),
     "raft": Layer(["raft", "common"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
     "store/files": Layer(ENGINE[:2], r"rocksdb/.*|xxhash\.h"),
     "store/engine": Layer(ENGINE, r"(rocksdb|spdlog)/.*"),
@@ -109,12 +110,12 @@ LAYERS = {
     # Judges from the outside: it must not share a mistake with what it judges.
     "check": Layer(["check", "common"], r"nlohmann/.*"),
     # One member without threads and network, which the simulator runs too.
-    "server/replica": Layer(MEMBER[:-3], r"(?!)"),
+    "server/replica": Layer(MEMBER[:-2], r"(?!)"),
     "server/health": Layer(["common", "raft", "server/health"], r"(?!)", std=STD - IMPURE_STD | {"chrono"},
                            not_own=IMPURE_COMMON),
-    "server/watch": Layer([*STORE, "server/watch"], r"(?!)", MESSAGES),
-    "server/lease": Layer([*STORE, "server/replica", "server/lease"], r"(?!)", MESSAGES),
-    "server/scan": Layer([*STORE, "server/scan"], r"(?!)", std=STD - IMPURE_STD, not_own=IMPURE_COMMON),
+    "server/watch": Layer([*STORE, ROOMS, "server/watch"], r"(?!)", MESSAGES),
+    "server/lease": Layer([*STORE, ROOMS, "server/replica", "server/lease"], r"(?!)", MESSAGES),
+    ROOMS: Layer(["common", ROOMS], r"(?!)", std=STD - IMPURE_STD | {"atomic", "chrono"}, not_own=IMPURE_COMMON),
     **{folder: Layer([*MEMBER, *SERVER[:SERVER.index(folder) + 1]], ANYTHING, ANYTHING)
        for folder in SERVER[3:]},
     "server/activity": Layer([*MEMBER, *SERVER[:SERVER.index("server/api")], "decode"], ANYTHING, ANYTHING),
@@ -147,6 +148,10 @@ SLEEP = re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep|sleep)\s*\(")
 # A reader of one table file may make its own iterator: it can't drop an error between tables.
 RAW_ITERATOR = re.compile(r"(?<!reader\.)\bNewIterators?\s*\(")
 ITERATOR_HOME = "src/store/engine/iterator.cc"
+# Asking the memory budget what fits, and noting a refusal. The keeper sizes the caches, and admits nobody.
+DECIDES_ON_ROOM = re.compile(
+    r"[.>](SpareBytes|HeadroomBytes|IsShort|RoomFor|TryTake|TakeReserve)\(|\(Limit::\w+,|\brefusals\(\)\.(Note|Refuse)")
+DECIDERS = ("src/server/admission/", "src/server/node/memory_keeper.cc")
 SLEEPLESS_TESTS = ("raft", "wal", "store")
 
 # An error's text, by the names that it has in this code.
@@ -214,6 +219,8 @@ def check_file(root, path):
     for number, line in enumerate(lines, 1):
         if RAW_ITERATOR.search(line.split("//")[0]) and str(relative) != ITERATOR_HOME:
             yield f"{relative}:{number}: this iterator may drop read errors: use store/engine/iterator.h"
+        if DECIDES_ON_ROOM.search(line.split("//")[0]) and not str(relative).startswith(DECIDERS):
+            yield f"{relative}:{number}: only server/admission decides whether there is room"
         include = INCLUDE.match(line)
         if include is None:
             continue

@@ -52,6 +52,13 @@ class CheckLayersTest(unittest.TestCase):
         code = 'Log(s.message());  // s.message() == x\nReasonOfText(s.error_message()) == Reason::kStopped;'
         self.assertEqual(self.problems_with({"src/server/app.cc": code}), [])
 
+    def test_only_admission_decides_whether_there_is_room(self):
+        for code in ("if (bytes > budget.SpareBytes()) return;", "budget->refusals().Note(limit, 0);",
+                     "return refusals_->Refuse(Limit::kLog, 0);"):
+            with self.subTest(code):
+                self.assert_one_problem("src/server/watch/hub.cc", code, "only server/admission")
+                self.assertEqual(self.problems_with({"src/server/admission/rooms/room.cc": code}), [])
+
     def test_a_tree_that_keeps_the_rules_passes(self):
         self.assertEqual(self.problems_with({}), [])
 

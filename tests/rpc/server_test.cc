@@ -100,7 +100,8 @@ TEST_F(ServerTest, AStopCutsOffWhatTakesTooLong) {
 
 TEST_F(ServerTest, TheConnectionThatBuffersMostIsClosedWhenAllBufferTooMuch) {
   Held calls[2];
-  Server server(&loop_, {.buffered_bytes_max = 5 << 20},
+  BufferRoom room{.bytes_max = 5 << 20};
+  Server server(&loop_, {.room = &room},
                 [next = &calls[0]](const auto&) mutable { return next++; });
   Client greedy(&server);
   calls[0].arrived.get_future().get();

@@ -1,6 +1,6 @@
 raftkv_test(server_test
   SOURCES app_test.cc node_api_test.cc connection_acceptor_test.cc descriptors_test.cc header_guard_test.cc raft_loop_test.cc raft_loop_config_test.cc options_test.cc peer_codec_test.cc reflection_service_test.cc transport_test.cc marker_file_test.cc join_test.cc
-          disk_space_test.cc method_server_test.cc read_lanes_test.cc scan_scheduler_test.cc
+          disk_space_test.cc method_server_test.cc read_lanes_test.cc
           upkeep_test.cc layout_migration_test.cc member_rules_test.cc replica_check_test.cc session_limits_request_test.cc
           lease_keeper_test.cc lease_relay_test.cc peer/link_pulse_test.cc
           snapshot_transfer_test.cc http_request_test.cc http_server_test.cc site_guard_test.cc
@@ -17,7 +17,9 @@ raftkv_test(server_auth_test
   DEPENDS raftkv_server wal_testing)
 raftkv_test(admission_test
   SOURCES admission/admission_test.cc admission/cache_fitter_test.cc admission/call_memory_test.cc
-          memory_limit_test.cc quotas/quota_state_test.cc activity/client_rates_test.cc net/connection_shares_test.cc
+          memory_limit_test.cc quotas/quota_state_test.cc activity/client_rates_test.cc
+          admission/connection_shares_test.cc admission/memory_budget_test.cc admission/rooms_test.cc
+          admission/scan_scheduler_test.cc
   DEPENDS raftkv_server raftkv_store_harness wal_testing)
 raftkv_test(health_test
   SOURCES health/health_judge_test.cc health/work_judge_test.cc health/work_meter_test.cc

@@ -13,8 +13,8 @@
 #include <map>
 #include <mutex>
 
+#include "server/admission/rooms/turns.h"
 #include "server/http/http_ports.h"
-#include "server/http/wire/turns.h"
 #include "server/test_certificates.h"
 
 namespace raftkv::server {

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "common/machine/mutex.h"
-#include "common/shares/refusals.h"
 #include "monitor.pb.h"
 #include "server/activity/activity_recorder.h"
+#include "server/admission/rooms/refusals.h"
 
 namespace raftkv::server {
 

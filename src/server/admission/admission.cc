@@ -63,6 +63,26 @@ Status Admission::Admit(const Growth& growth, Holder holder) {
   return Status::Ok();
 }
 
+uint64_t Admission::RoomForDeletion() const {
+  return std::max(memory_->pool_bytes(), memory_->HeadroomBytes());
+}
+
+void Admission::OnApplied(const Status& result) const {
+  if (result.reason() == Reason::kTooManySessions) refusals().Note(Limit::kSessions, /*holder=*/0);
+}
+
+void Admission::OnDiskWork(const Status& result) const {
+  if (result.code() == Code::kResourceExhausted) refusals().Note(Limit::kSpace, /*holder=*/0);
+}
+
+Status Admission::AdmitUnreadRequests(size_t bytes, Holder holder) const {
+  constexpr size_t kUnreadBytesMax = 4 << 20;
+  if (bytes <= kUnreadBytesMax) return Status::Ok();
+  refusals().Note(Limit::kBufferMemory, holder.client);
+  return {Code::kResourceExhausted,
+          "raftkv: too many requests wait on this WebSocket; read its answers"};
+}
+
 Status Admission::AdmitValueForJson(size_t bytes, Holder holder) {
   constexpr size_t kMargin = 24;  // for the JSON of this value, and of those that wait before it
   if (bytes <= MemoryBudget::kSmallBytes || memory_->HeadroomBytes() >= kMargin * bytes)

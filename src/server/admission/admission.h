@@ -6,8 +6,12 @@
 // - room for what it adds: on the disk, under the quotas, and in memory for leases and users;
 // - a fair share of the requests in progress (request_shares.h).
 //
-// Each refusal is noted under the name of its limit (common/shares/refusals.h). Nothing in this folder has
-// a thread or a clock of its own, so the simulator runs all of it.
+// What is not held by one call has a room of its own in rooms/: connections and their buffers, scans,
+// watches, HTTP's requests, the log, and places for logins and maintenance. The thread that owns such
+// things asks its room, so that the loops share no lock. All draw on one budget (rooms/memory_budget.h).
+//
+// Each refusal is noted under the name of its limit (rooms/refusals.h), and only this folder may note
+// one. Nothing here has a thread or a clock of its own, so the simulator can run it.
 #pragma once
 
 #include <atomic>
@@ -17,11 +21,11 @@
 #include <string_view>
 #include <vector>
 
-#include "common/machine/memory_budget.h"
 #include "common/machine/mutex.h"
 #include "server/admission/client_rates.h"
-#include "server/admission/lease_room.h"
 #include "server/admission/quota_ledger.h"
+#include "server/admission/rooms/lease_room.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/auth/credentials.h"
 #include "store/engine/long_keys.h"
 #include "store/kv_store.h"
@@ -37,7 +41,10 @@ class Admission {
 
   // `store` and `memory` must outlive this object.
   Admission(const store::KvStore* store, MemoryBudget* memory, FindUser find_user)
-      : store_(store), memory_(memory), find_user_(std::move(find_user)), quotas_(store) {}
+      : store_(store),
+        memory_(memory),
+        find_user_(std::move(find_user)),
+        quotas_(store, &memory->refusals()) {}
 
   MemoryBudget* memory() const { return memory_; }
   Refusals& refusals() const { return memory_->refusals(); }
@@ -72,10 +79,18 @@ class Admission {
   // Counts the growth at once. node/memory_keeper.h soon replaces the counts by those of the applied
   // state.
   Status Admit(const Growth& growth, Holder holder);
+  // Returns how much memory one deletion may take while it can't be applied in slices.
+  uint64_t RoomForDeletion() const;
+  // Only the store knows these two limits: all members must agree on the sessions, and what a deletion
+  // or a backup needs of the disk shows as it is measured. So its results are reported here.
+  void OnApplied(const Status& result) const;
+  void OnDiskWork(const Status& result) const;
   QuotaLedger& quotas() { return quotas_; }
 
-  // --- Large responses. Those of scans are counted in scan/scan_scheduler.h. ---
+  // --- Large responses. Those of scans are counted in rooms/scan_room.h. ---
 
+  // A WebSocket has no flow control, so its requests pile up if its client does not read.
+  Status AdmitUnreadRequests(size_t bytes, Holder holder) const;
   // Over HTTP, hundreds of values can wait to be turned into JSON, and nothing counts them until then.
   Status AdmitValueForJson(size_t bytes, Holder holder);
   // A write's response can't be refused or made again, so its keys go to a file if they are large, or

@@ -11,8 +11,8 @@
 #include <cstddef>
 #include <string_view>
 
-#include "common/machine/memory_hold.h"
 #include "server/admission/call_class.h"
+#include "server/admission/rooms/memory_hold.h"
 #include "store/validate.h"
 
 namespace raftkv::server {

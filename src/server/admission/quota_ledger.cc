@@ -6,7 +6,8 @@
 
 namespace raftkv::server {
 
-QuotaLedger::QuotaLedger(const store::KvStore* store) : store_(store) {
+QuotaLedger::QuotaLedger(const store::KvStore* store, Refusals* refusals)
+    : store_(store), refusals_(refusals) {
   const MutexLock lock(&mutex_);
   FollowRules();
   news_.clear();  // these quotas were set before the start
@@ -47,8 +48,8 @@ store::PrefixChanges QuotaLedger::NoGrowth() {
 }
 
 QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth,
-                                          const store::PrefixChanges& most, bool is_final,
-                                          Time now) {
+                                          const store::PrefixChanges& most, Holder holder,
+                                          bool is_final, Time now) {
   QuotaClaim claim;
   bool must_wait = false;
   const MutexLock lock(&mutex_);
@@ -62,8 +63,10 @@ QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth,
     Observe(state.get(), now);
     const store::KeysAndBytes room = state->RoomFor(growth.sums()[i], most.sums()[i]);
     const QuotaVerdict verdict = state->Judge(room);
-    if (verdict == QuotaVerdict::kRefuse)
+    if (verdict == QuotaVerdict::kRefuse) {
+      if (is_final) refusals_->Note(Limit::kQuota, holder.client);
       return {.verdict = verdict, .refusal = is_final ? state->Refuse(room) : Status()};
+    }
     must_wait |= verdict == QuotaVerdict::kWait;
     claim.rooms.emplace_back(state, room);
     if (room == most.sums()[i]) continue;

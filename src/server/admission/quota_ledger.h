@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "common/machine/mutex.h"
+#include "common/shares/holder.h"
 #include "server/admission/quota_state.h"
+#include "server/admission/rooms/refusals.h"
 #include "store/kv_store.h"
 #include "store/mvcc/prefix_set.h"
 #include "store/records/command.h"
@@ -38,15 +40,17 @@ class QuotaLedger {
     bool is_warning = false;
   };
 
-  // `store` must outlive this object.
-  explicit QuotaLedger(const store::KvStore* store);
+  // Both must outlive this object.
+  QuotaLedger(const store::KvStore* store, Refusals* refusals);
 
   // Returns what collects a write's growth under the present quotas.
   store::PrefixChanges NoGrowth();
   // Judges a write that adds `growth` now, and `most` in any state. Only a refusal that `is_final` is
   // counted, and can make a prefix count as full.
   Decision Decide(const store::PrefixChanges& growth, const store::PrefixChanges& most,
-                  bool is_final, Time now);
+                  Holder holder, bool is_final, Time now);
+  // Returns the error for a write that can't wait any longer for a verdict.
+  Status GiveUp(Holder holder) const { return refusals_->Refuse(Limit::kQuota, holder.client); }
   // Call this when the write has its result.
   void Release(const QuotaClaim& claim);
 
@@ -59,6 +63,7 @@ class QuotaLedger {
   void Observe(QuotaState* state, Time now) const;
 
   const store::KvStore* const store_;
+  Refusals* const refusals_;
 
   Mutex mutex_;
   uint64_t stamp_ RAFTKV_GUARDED_BY(mutex_) = 0;

@@ -16,9 +16,9 @@
 #include <utility>
 #include <vector>
 
-#include "common/machine/memory_budget.h"
 #include "common/shares/fair_queue.h"
 #include "common/shares/share_ledger.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/admission/write_window.h"
 #include "server/replica/replica.h"
 #include "store/records/command.h"

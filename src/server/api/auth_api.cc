@@ -26,8 +26,6 @@ void AuthApi::ChangeWithPassword(std::shared_ptr<rights::Change> change,
                                  const RequestContext& context, Done<Response> done) {
   auto with_hash = [this, change, hash, context,
                     done = std::move(done)](StatusOr<std::string> result) {
-    if (result.status().code() == Code::kResourceExhausted)
-      path_->admission()->refusals().Note(Limit::kLogins, /*holder=*/0);
     if (!result.ok()) {
       done(result.status(), {});
       return;
@@ -36,7 +34,7 @@ void AuthApi::ChangeWithPassword(std::shared_ptr<rights::Change> change,
     Change(*change, context, done);
   };
   if (hash->empty()) {
-    logins_->Hash(password, std::move(with_hash));
+    logins_->Hash(password, context.holder(), std::move(with_hash));
   } else {
     with_hash(DecodePasswordHash(*hash));
   }
@@ -115,10 +113,8 @@ void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request, Holder hol
     done(ErrAuthNotEnabled(), {});
     return;
   }
-  logins_->LogIn(state, request.name(), request.password(),
-                 [this, holder, done](StatusOr<std::string> token) {
-                   if (token.status().code() == Code::kResourceExhausted)
-                     path_->admission()->refusals().Note(Limit::kLogins, holder.client);
+  logins_->LogIn(state, request.name(), request.password(), holder,
+                 [this, done](StatusOr<std::string> token) {
                    if (!token.ok()) {
                      done(token.status(), {});
                      return;

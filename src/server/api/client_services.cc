@@ -10,9 +10,7 @@ WatchHubOptions WatchOptions(const ServerOptions& options, MemoryBudget* memory)
   watch.watches_max = options.max_watches;
   watch.memory = memory;
   watch.limits.may_borrow = [usual = watch.limits.events_bytes_max, memory](size_t half_bytes) {
-    // Nothing takes it back from a client that has stopped reading, so most of it must stay free.
-    return memory->ForWatchEvents(usual) < usual && half_bytes <= usual / 2 &&
-           2 * half_bytes <= memory->SpareBytes();
+    return WatchRoom::MayLendToEvents(*memory, usual, half_bytes);
   };
   return watch;
 }

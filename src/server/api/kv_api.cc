@@ -51,12 +51,10 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
       /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {
         store::DeleteLimits limits;
-        const MemoryBudget& memory = *path_->admission()->memory();
         if (HasMemberWithoutSlices(*store_))
-          limits.memory_max = std::max(memory.pool_bytes(), memory.HeadroomBytes());
+          limits.memory_max = path_->admission()->RoomForDeletion();
         Status checked = store_->CheckDeletes(*shared, may_go_on, limits);
-        if (checked.code() == Code::kResourceExhausted)
-          path_->admission()->refusals().Note(Limit::kSpace, /*holder=*/0);
+        path_->admission()->OnDiskWork(checked);
         return checked;
       },
       [this, type, shared, context, done = std::move(done)](const Status& checked) {

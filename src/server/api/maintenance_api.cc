@@ -12,10 +12,6 @@
 namespace raftkv::server {
 namespace {
 
-// Backups and defragmentations take as long as a client or a disk likes, so most of the
-// administrative threads are kept for other calls.
-constexpr int kDefragmentationsMax = 2;
-constexpr int kHashesMax = 64;
 // How long a backup waits for a majority: long enough for an election that is under way.
 constexpr int kBackupElectionTimeouts = 3;
 
@@ -32,15 +28,9 @@ MaintenanceApi::MaintenanceApi(const Parts& parts, MaintenanceWork work,
     : parts_(parts),
       work_(std::move(work)),
       ready_timeout_(ready_timeout),
-      backups_(kBackupsMax),
-      defragmentations_(kDefragmentationsMax),
-      hashes_(kHashesMax) {}
-
-raftkv::Status MaintenanceApi::TooMany(const std::string& what) const {
-  parts_.path->admission()->refusals().Note(Limit::kMaintenance, /*holder=*/0);
-  return {Code::kResourceExhausted,
-          "raftkv: too many " + what + " at once; try again when one has ended"};
-}
+      backups_(Places::kBackups, &parts.path->admission()->refusals()),
+      defragmentations_(Places::kDefragmentations, &parts.path->admission()->refusals()),
+      hashes_(Places::kHashes, &parts.path->admission()->refusals()) {}
 
 void MaintenanceApi::MeasureSize() const {
   const store::StateSize size = store::MeasureState(parts_.engine);
@@ -130,14 +120,13 @@ void MaintenanceApi::MoveLeader(etcdserverpb::MoveLeaderRequest request,
 void MaintenanceApi::Defragment(etcdserverpb::DefragmentRequest /*request*/,
                                 const RequestContext& context,
                                 Done<etcdserverpb::DefragmentResponse> done) {
-  if (!defragmentations_.Enter()) {
-    done(TooMany("defragmentations"), {});
-    return;
-  }
-  parts_.admin->Post([this, deadline = context.deadline, done = std::move(done)] {
+  const Holder holder = context.holder();
+  if (const raftkv::Status room = defragmentations_.Enter(holder); !room.ok())
+    return done(room, {});
+  parts_.admin->Post([this, holder, deadline = context.deadline, done = std::move(done)] {
     const raftkv::Status status =
         work_.defragment([deadline] { return std::chrono::system_clock::now() > deadline; });
-    defragmentations_.Leave();
+    defragmentations_.Leave(holder);
     if (!status.ok())
       LogEvent(EventKind::kStorage, LogLevel::kWarning, "defragmentation: {}", status.message());
     etcdserverpb::DefragmentResponse response;
@@ -146,15 +135,12 @@ void MaintenanceApi::Defragment(etcdserverpb::DefragmentRequest /*request*/,
   });
 }
 
-void MaintenanceApi::HashAt(int64_t revision, Done<store::KvStore::Hash> done) {
-  if (!hashes_.Enter()) {
-    done(TooMany("hashes"), {});
-    return;
-  }
-  parts_.background->Post([this, revision, done = std::move(done)] {
+void MaintenanceApi::HashAt(int64_t revision, Holder holder, Done<store::KvStore::Hash> done) {
+  if (const raftkv::Status room = hashes_.Enter(holder); !room.ok()) return done(room, {});
+  parts_.background->Post([this, holder, revision, done = std::move(done)] {
     StatusOr<store::KvStore::Hash> hash =
         parts_.store->HashAt(revision, [this] { return stop_hashing_.load(); });
-    hashes_.Leave();
+    hashes_.Leave(holder);
     if (hash.ok()) {
       done(raftkv::Status::Ok(), *std::move(hash));
     } else {
@@ -163,20 +149,21 @@ void MaintenanceApi::HashAt(int64_t revision, Done<store::KvStore::Hash> done) {
   });
 }
 
-void MaintenanceApi::Hash(etcdserverpb::HashRequest /*request*/, const RequestContext& /*context*/,
+void MaintenanceApi::Hash(etcdserverpb::HashRequest /*request*/, const RequestContext& context,
                           Done<etcdserverpb::HashResponse> done) {
-  HashAt(0, [this, done = std::move(done)](raftkv::Status status, store::KvStore::Hash&& hash) {
-    etcdserverpb::HashResponse response;
-    parts_.path->FillHeader(response.mutable_header());
-    response.mutable_header()->set_revision(hash.revision);
-    response.set_hash(hash.hash);
-    done(std::move(status), std::move(response));
-  });
+  HashAt(0, context.holder(),
+         [this, done = std::move(done)](raftkv::Status status, store::KvStore::Hash&& hash) {
+           etcdserverpb::HashResponse response;
+           parts_.path->FillHeader(response.mutable_header());
+           response.mutable_header()->set_revision(hash.revision);
+           response.set_hash(hash.hash);
+           done(std::move(status), std::move(response));
+         });
 }
 
-void MaintenanceApi::HashKV(etcdserverpb::HashKVRequest request, const RequestContext& /*context*/,
+void MaintenanceApi::HashKV(etcdserverpb::HashKVRequest request, const RequestContext& context,
                             Done<etcdserverpb::HashKVResponse> done) {
-  HashAt(request.revision(),
+  HashAt(request.revision(), context.holder(),
          [this, done = std::move(done)](raftkv::Status status, store::KvStore::Hash&& hash) {
            etcdserverpb::HashKVResponse response;
            parts_.path->FillCurrentHeader(response.mutable_header());
@@ -187,19 +174,15 @@ void MaintenanceApi::HashKV(etcdserverpb::HashKVRequest request, const RequestCo
          });
 }
 
-void MaintenanceApi::Snapshot(const etcdserverpb::SnapshotRequest& request,
+void MaintenanceApi::Snapshot(const etcdserverpb::SnapshotRequest& request, Holder holder,
                               WriteSnapshotResponse write,
                               std::function<void(raftkv::Status)> done) {
-  if (!backups_.Enter()) {
-    done(TooMany("backups"));
-    return;
-  }
-  const auto send = [this, request, write = std::move(write),
+  if (const raftkv::Status room = backups_.Enter(holder); !room.ok()) return done(room);
+  const auto send = [this, holder, request, write = std::move(write),
                      done = std::move(done)](bool is_confirmed) {
     raftkv::Status status = parts_.store->NoteDamage(SendBackup(request, is_confirmed, write));
-    backups_.Leave();
-    if (status.code() == Code::kResourceExhausted)
-      parts_.path->admission()->refusals().Note(Limit::kSpace, /*holder=*/0);
+    backups_.Leave(holder);
+    parts_.path->admission()->OnDiskWork(status);
     if (!status.ok())
       LogEvent(EventKind::kBackup, LogLevel::kWarning, "a backup was not finished: {}",
                status.message());

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "rpc.pb.h"
+#include "server/admission/rooms/places.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
 #include "server/loop/raft_loop.h"
@@ -24,25 +25,6 @@ struct MaintenanceWork {
   // Writes a backup to `write`, piece by piece, until that fails.
   std::function<Status(const BackupRequest& request, const WriteBackupPiece& write)> backup;
   std::function<uint64_t(uint64_t state_bytes)> size_limit;  // SpaceWatch::SizeLimit
-};
-
-// Limits how many operations are under way at once.
-class Bound {
- public:
-  explicit Bound(int max) : max_(max) {}
-
-  // Counts one more operation, or returns false if the limit is reached. If it returns true, call
-  // Leave when the operation ends.
-  bool Enter() {
-    if (count_.fetch_add(1) < max_) return true;
-    Leave();
-    return false;
-  }
-  void Leave() { count_.fetch_sub(1); }
-
- private:
-  const int max_;
-  std::atomic<int> count_{0};
 };
 
 // All functions are thread-safe. They don't block unless their comment says so.
@@ -80,11 +62,11 @@ class MaintenanceApi {
   // The backup has every write that was acknowledged before the call. If no majority confirms
   // that, it has all that this member's log holds, and its first piece carries a warning.
   using WriteSnapshotResponse = std::function<bool(const etcdserverpb::SnapshotResponse&)>;
-  void Snapshot(const etcdserverpb::SnapshotRequest& request, WriteSnapshotResponse write,
-                std::function<void(raftkv::Status)> done);
+  void Snapshot(const etcdserverpb::SnapshotRequest& request, Holder holder,
+                WriteSnapshotResponse write, std::function<void(raftkv::Status)> done);
 
   // Hashes the live keys as of `revision`; 0: the newest.
-  void HashAt(int64_t revision, Done<store::KvStore::Hash> done);
+  void HashAt(int64_t revision, Holder holder, Done<store::KvStore::Hash> done);
   // Ends all running and future hash computations with kCancelled.
   void StopHashing() { stop_hashing_ = true; }
 
@@ -111,7 +93,6 @@ class MaintenanceApi {
   }
 
  private:
-  raftkv::Status TooMany(const std::string& what) const;
   void MeasureSize() const;
   raftkv::Status SendBackup(const etcdserverpb::SnapshotRequest& request, bool is_confirmed,
                             const WriteSnapshotResponse& write) const;
@@ -119,9 +100,9 @@ class MaintenanceApi {
   const Parts parts_;
   const MaintenanceWork work_;
   const std::chrono::milliseconds ready_timeout_;
-  Bound backups_;
-  Bound defragmentations_;  // calls that wait for a defragmentation
-  Bound hashes_;
+  Places backups_;
+  Places defragmentations_;  // calls that wait for a defragmentation
+  Places hashes_;
   std::atomic<bool> stop_hashing_{false};
   // The sizes of the state when they were last measured.
   mutable std::atomic<uint64_t> db_bytes_{0};

@@ -104,7 +104,7 @@ void NodeApi::Snapshot(const CallSpec& spec, ServerCall* call) {
         clients_.recorder.CountsOf(SenderOf(call->context));
     ++counts->calls;
     maintenance_.Snapshot(
-        *request,
+        *request, call->context.holder(),
         [=, this](const etcdserverpb::SnapshotResponse& piece) {
           counts->answer_bytes += piece.blob().size();
           return gate->Decide(spec, &call->context, *request).ok() && call->Write(piece);

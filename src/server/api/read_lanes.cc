@@ -4,19 +4,33 @@
 #include <string>
 
 #include "common/etcd_errors.h"
-#include "common/machine/thresholds.h"
 
 namespace raftkv::server {
 namespace {
 
 constexpr uint64_t kBuffersFromBytes = uint64_t{4} << 30;
 
-Status ErrBeyondMemory(uint64_t limit_bytes) {
-  return {Code::kResourceExhausted,
-          "raftkv: the answer does not fit this member's memory limit of " +
-              std::to_string(limit_bytes >> 20) +
-              " MiB; read in parts, with a limit, or give it more memory or free disk space"};
-}
+// Cuts the work of one scan into slices.
+class SliceMeter {
+ public:
+  explicit SliceMeter(const ScanLimits& limits)
+      : keys_(limits.slice_keys), bytes_(limits.slice_bytes) {}
+
+  // Returns whether `work` fills the current slice, and if so begins the next one.
+  bool EndsSlice(const store::ScanWork& work) {
+    if (work.keys < begin_.keys + keys_ && work.bytes < begin_.bytes + bytes_ &&
+        work.kept < begin_.kept + bytes_) {
+      return false;
+    }
+    begin_ = work;
+    return true;
+  }
+
+ private:
+  const size_t keys_;
+  const size_t bytes_;
+  store::ScanWork begin_;
+};
 
 }  // namespace
 
@@ -26,31 +40,23 @@ Status ReadLanes::CheckWanted(const Job& job) const {
   return Status::Ok();
 }
 
-// Sorting takes twice as much again, so together they stay below ScanLimits::answer_bytes_max.
 void ReadLanes::Prepare(store::EncodedKeys* encoded) const {
   encoded->Clear();
   // Unused buffers are not in the budget, so only a large limit has room for them.
   encoded->UseBuffersOf(memory_->limit_bytes() >= kBuffersFromBytes ? buffers_.get() : nullptr);
-  if (spill_ != nullptr) encoded->SpillTo(spill_, Threshold(memory_->pool_bytes() / 4, 64));
+  if (spill_ != nullptr) encoded->SpillTo(spill_, room_.spill_bytes());
 }
 
-// Answers that clients read slowly would otherwise fill the memory, and stop everybody's scans.
 void ReadLanes::SpillIfCrowded(const Job& job) const {
   if (job.keys == nullptr || spill_ == nullptr) return;
-  // The pool may be free while RocksDB has taken the memory behind it.
-  const bool lacks_room = memory_->SpareBytes() < memory_->pool_bytes() / 4;
+  const bool lacks_memory = room_.LacksMemory();
   const std::lock_guard lock(mutex_);
-  if (!scheduler_.is_crowded() && !lacks_room) return;
-  // The files are scarce too. The last ones are for answers that are too large for the memory.
-  const int eighths = scheduler_.MayBorrowSlice(job.origin.holder) ? 7 : 5;
-  if (spill_->files() < SpillSpace::kFilesMax / 8 * eighths) job.keys->SpillAtOnce();
+  if (room_.MustSpill(job.origin.holder, lacks_memory, spill_->files())) job.keys->SpillAtOnce();
 }
 
 void ReadLanes::CountTooLarge(Holder holder) {
-  memory_->refusals().Note(Limit::kResponseMemory, holder.client);
   const std::lock_guard lock(mutex_);
-  ++too_large_;
-  last_too_large_s_ = std::chrono::system_clock::to_time_t(std::chrono::system_clock::now());
+  room_.OnTooLarge(holder, std::chrono::system_clock::to_time_t(std::chrono::system_clock::now()));
 }
 
 void ReadLanes::Run(Job job) {
@@ -108,13 +114,12 @@ void ReadLanes::AddScan(Job job) {
   std::unique_lock lock(mutex_);
   const Status wanted = CheckWanted(job);
   const StatusOr<ScanId> id =
-      wanted.ok() ? scheduler_.Add(job.origin.holder, !job.origin.continues_scan) : wanted;
+      wanted.ok() ? room_.Admit(job.origin.holder, !job.origin.continues_scan) : wanted;
   if (id.ok()) {
     scans_[*id].job = std::move(job);
     GiveTurns();
     return;
   }
-  if (wanted.ok()) memory_->refusals().Note(Limit::kScans, scheduler_.Culprit());
   lock.unlock();
   job.done(id.status(), nullptr);
 }
@@ -124,7 +129,7 @@ void ReadLanes::CancelUnwanted() {
   if (is_stopping_) return;
   for (auto it = scans_.begin(); it != scans_.end();) {
     Job& job = it->second.job;
-    if (!job.origin.has_left() || !scheduler_.Cancel(it->first)) {
+    if (!job.origin.has_left() || !room_.Cancel(it->first)) {
       ++it;
       continue;
     }
@@ -136,16 +141,8 @@ void ReadLanes::CancelUnwanted() {
 }
 
 void ReadLanes::GiveTurns() {
-  const auto held =
-      static_cast<int64_t>(scheduler_.stats().gathered_bytes + scheduler_.stats().unsent_bytes);
-  memory_->Add(MemoryBudget::kScans, held - std::exchange(counted_bytes_, held));
-  // The others can always have a part of the pool, so a scan must not wait for that part.
-  const size_t room = memory_->RoomFor(MemoryBudget::kScans) + memory_->pool_bytes() / 4;
-  size_t lent = memory_->pool_bytes() - std::min<size_t>(memory_->pool_bytes(), room);
-  if (lent > 0) lent -= std::min<size_t>(lent, memory_->SpareBytes());
-  scheduler_.SetLimits(FitScansTo(*memory_, limits_));
-  scheduler_.SetLent(lent);
-  while (const std::optional<ScanId> id = scheduler_.NextTurn()) {
+  room_.FollowBudget();
+  while (const std::optional<ScanId> id = room_.NextTurn()) {
     Scan* const scan = &scans_.at(*id);
     last_turn_at_ = Clock::now();
     if (scan->thread == nullptr) {
@@ -162,11 +159,11 @@ void ReadLanes::Work(ScanId id, Scan* scan) {
   const bool is_done = RunScan(scan->thread.get(), id, scan);
   const std::lock_guard lock(mutex_);
   if (is_done) {
-    scheduler_.End(id);
+    room_.End(id);
     scans_.erase(id);
   } else {
     scan->thread = nullptr;
-    scheduler_.Requeue(id);
+    room_.Requeue(id);
   }
   scan_ended_.notify_all();
   CancelUnwanted();
@@ -194,24 +191,14 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
     if (has_place && wanted.ok() && meter.EndsSlice(work)) {
       SpillIfCrowded(job);
       const size_t bytes = MemoryOf(job, work);
-      // An answer that can't go to a file, as on a full disk, may borrow memory that is free.
-      const bool may_borrow = job.keys == nullptr || !job.keys->has_spilled();
-      const bool fits =
-          bytes <= FitScansTo(*memory_, limits_).answer_bytes_max ||
-          (may_borrow && bytes - std::min<size_t>(bytes, work.kept) < memory_->SpareBytes());
+      const Status room =
+          room_.CheckAnswer(bytes, work.kept, job.keys != nullptr && job.keys->has_spilled());
       EnterPhase(job.origin.trace, Phase::kQueue);
-      if (fits) has_place = Pause(self, id, bytes);
+      if (room.ok()) has_place = Pause(self, id, bytes);
       WorkerPool::BetweenSteps();
       if (has_place) EnterPhase(job.origin.trace, Phase::kRead);
-      wanted = fits ? CheckWanted(job) : ErrBeyondMemory(memory_->limit_bytes());
-      if (self->has_given_up) wanted = ErrTooManyRequests();
-      if (!fits) {
-        CountTooLarge(job.origin.holder);
-      } else if (self->has_given_up) {
-        const std::lock_guard counting(mutex_);
-        ++too_large_;
-        memory_->refusals().Note(Limit::kScans, memory_->Culprit(scheduler_.Culprit()));
-      }
+      if (!room.ok()) CountTooLarge(job.origin.holder);
+      wanted = !room.ok() ? room : self->refusal.ok() ? CheckWanted(job) : self->refusal;
     }
     return has_place && wanted.ok();
   };
@@ -234,7 +221,7 @@ bool ReadLanes::RunScan(ScanThread* self, ScanId id, Scan* scan) {
 // Waits for the scan's next turn. Returns false at once if the scan has to give up its place.
 bool ReadLanes::Pause(ScanThread* self, ScanId id, size_t gathered_bytes) {
   std::unique_lock lock(mutex_);
-  if (!scheduler_.EndSlice(id, gathered_bytes)) return false;
+  if (!room_.EndSlice(id, gathered_bytes)) return false;
   self->turn.reset();
   CancelUnwanted();
   GiveTurns();
@@ -244,9 +231,8 @@ bool ReadLanes::Pause(ScanThread* self, ScanId id, size_t gathered_bytes) {
   constexpr int kLooksMax = 100;
   int looks = 0;
   while (!self->wake.wait_for(lock, kLookAgain, [self] { return self->turn.has_value(); })) {
-    if (scheduler_.WaitsForOtherWork(id) && ++looks == kLooksMax) {
-      self->has_given_up = true;
-      scheduler_.Cancel(id);
+    if (room_.WaitsForOtherWork(id) && ++looks == kLooksMax) {
+      self->refusal = room_.GiveUp(id);
     }
     CancelUnwanted();
     GiveTurns();
@@ -264,7 +250,7 @@ class ReadLanes::CountedAnswer final : public UnsentAnswer {
     const std::lock_guard lock(lanes_->mutex_);
     const size_t released = std::min(bytes, bytes_);
     bytes_ -= released;
-    lanes_->scheduler_.OnSent(holder_, released);
+    lanes_->room_.OnSent(holder_, released);
     lanes_->GiveTurns();
   }
 
@@ -275,7 +261,7 @@ class ReadLanes::CountedAnswer final : public UnsentAnswer {
 };
 
 std::shared_ptr<UnsentAnswer> ReadLanes::CountAnswer(ScanId id, Holder holder, size_t bytes) {
-  scheduler_.OnAnswer(id, bytes);
+  room_.OnAnswer(id, bytes);
   return std::make_shared<CountedAnswer>(this, holder, bytes);
 }
 
@@ -287,16 +273,14 @@ void ReadLanes::EndAbandonedScans() {
 
 Status ReadLanes::CheckProgress(Clock::time_point now) const {
   const std::lock_guard lock(mutex_);
-  if (scheduler_.stats().running == 0 || now - last_turn_at_ < kStuckAfter) return Status::Ok();
+  if (room_.stats().running == 0 || now - last_turn_at_ < kStuckAfter) return Status::Ok();
   return {Code::kUnavailable,
           "large reads have made no progress for " + std::to_string(kStuckAfter.count()) + " s"};
 }
 
 ScanStats ReadLanes::stats() const {
   const std::lock_guard lock(mutex_);
-  ScanStats stats = scheduler_.stats();
-  stats.refused += too_large_;
-  stats.last_too_large_s = last_too_large_s_;
+  ScanStats stats = room_.stats();
   stats.spilled_bytes = spill_ != nullptr ? spill_->used_bytes() : 0;
   return stats;
 }
@@ -308,7 +292,7 @@ void ReadLanes::Stop() {
   while (!scans_.empty()) {
     std::vector<Job> waiting;
     for (auto it = scans_.begin(); it != scans_.end();) {
-      if (scheduler_.Cancel(it->first)) {
+      if (room_.Cancel(it->first)) {
         waiting.push_back(std::move(it->second.job));
         it = scans_.erase(it);
       } else {

@@ -2,7 +2,7 @@
 //
 // Nothing in a request says how large a range is. So every read is first tried with a small budget.
 // Clients take turns at these tries. A read that exceeds the budget begins again as a scan, which
-// runs in slices when the scheduler (server/scan/scan_scheduler.h) gives it a turn.
+// runs in slices when the scheduler (server/admission/rooms/scan_scheduler.h) gives it a turn.
 //
 // A scan is an ordinary function, so it needs a thread of its own to be paused in the middle.
 #pragma once
@@ -27,10 +27,9 @@
 #include "common/status.h"
 #include "common/worker_pool.h"
 #include "server/activity/call_trace.h"
+#include "server/admission/rooms/scan_room.h"
 #include "server/api/request_context.h"
 #include "server/api/response.h"
-#include "server/scan/scan_memory.h"
-#include "server/scan/scan_scheduler.h"
 #include "store/mvcc/encoded_keys.h"
 
 namespace raftkv::server {
@@ -77,7 +76,7 @@ class ReadLanes {
   // `tries` must be stopped after Stop, and before this object is destroyed.
   explicit ReadLanes(WorkerPool* tries, const ScanLimits& limits = {},
                      MemoryBudget* memory = StandaloneBudget())
-      : tries_(tries), memory_(memory), limits_(limits), scheduler_(limits_) {}
+      : tries_(tries), memory_(memory), limits_(limits), room_(limits_, memory) {}
   ~ReadLanes() { Stop(); }
 
   // Lets answers that are too large for the memory go to files. Call it before the first read.
@@ -115,7 +114,7 @@ class ReadLanes {
   struct ScanThread {
     std::optional<ScanId> turn;  // the scan that it may run now
     std::condition_variable wake;
-    bool has_given_up = false;  // it has waited too long for memory
+    Status refusal;  // once it has waited too long for memory
   };
   struct Scan {
     Job job;
@@ -140,7 +139,7 @@ class ReadLanes {
 
   WorkerPool* const tries_;
   MemoryBudget* const memory_;
-  const ScanLimits limits_;  // before they are fitted to the memory budget
+  const ScanLimits limits_;
   std::atomic<bool> is_stopping_{false};
   SpillSpace* spill_ = nullptr;
   const std::shared_ptr<BufferPool> buffers_ = std::make_shared<BufferPool>();
@@ -149,13 +148,10 @@ class ReadLanes {
   FairQueue<Job> untried_;
 
   mutable std::mutex mutex_;
-  ScanScheduler scheduler_;
+  ScanRoom room_;
   std::map<ScanId, Scan> scans_;
   std::condition_variable scan_ended_;  // or has given up its place
   Clock::time_point last_turn_at_;
-  uint64_t too_large_ = 0;  // reads that were refused after they had begun
-  int64_t last_too_large_s_ = 0;
-  int64_t counted_bytes_ = 0;  // in `memory_`
   WorkerPool threads_{limits_.short_places + limits_.long_places + 2 * limits_.reserve_places,
                       "scanner"};
 };

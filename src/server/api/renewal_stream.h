@@ -8,9 +8,9 @@
 #include <memory>
 #include <mutex>
 
-#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "rpc.pb.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/api/methods.h"
 #include "server/lease/lease_keeper.h"
 

@@ -190,8 +190,7 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
     if (trace != nullptr && result.committed_at != CallTrace::Clock::time_point())
       trace->Enter(Phase::kApply, result.committed_at);
     if (!result.status.ok()) {
-      if (result.status.reason() == Reason::kTooManySessions)
-        admission_->refusals().Note(Limit::kSessions, /*holder=*/0);
+      admission_->OnApplied(result.status);
       done(std::move(result.status), {});
       return;
     }

@@ -11,10 +11,6 @@
 namespace raftkv::server {
 namespace {
 
-// About a minute of work: clients that wait longer have given up.
-constexpr size_t kPasswordsWaitingMax = 2000;
-// Logins with the same password share a comparison, but each takes memory.
-constexpr size_t kLoginsWaitingMax = 50'000;
 constexpr size_t kRightMax = 10'000;
 
 std::string RandomKey() {
@@ -25,12 +21,14 @@ std::string RandomKey() {
 
 }  // namespace
 
-Logins::Logins(const AuthOptions& options, std::unique_ptr<Jwt> jwt)
+Logins::Logins(const AuthOptions& options, std::unique_ptr<Jwt> jwt, Refusals* refusals)
     : options_(options),
       jwt_(std::move(jwt)),
       // Tokens does not see the uses that RecentLogins answers, so the last one may be that late.
       tokens_(options_.token_ttl + RecentLogins::Period(1)),
       own_key_(RandomKey()),
+      passwords_(Places::kPasswords, refusals),
+      logins_(Places::kLogins, refusals),
       workers_(options_.bcrypt_threads, "logins") {}
 
 Logins::~Logins() { Stop(); }
@@ -82,26 +80,33 @@ std::string Logins::TokenFor(const store::AuthState& state, const store::Caller&
 // --- Passwords --------------------------------------------------------------------------------
 
 template <typename T>
-void Logins::Post(std::function<StatusOr<T>()> work, Done<T> done) {
-  if (waiting_.fetch_add(1) >= kPasswordsWaitingMax) {
-    --waiting_;
-    done(ErrTooManyRequests());
-    return;
+void Logins::Post(Holder holder, std::function<StatusOr<T>()> work, Done<T> done) {
+  if (const Status room = passwords_.Enter(holder); !room.ok()) return done(room);
+  {
+    const std::lock_guard lock(mutex_);
+    waiting_.Push(holder, /*cost=*/1,
+                  [this, holder, work = std::move(work), done = std::move(done)] {
+                    StatusOr<T> result = stopped_ ? StatusOr<T>(ErrStopped()) : work();
+                    passwords_.Leave(holder);
+                    done(std::move(result));
+                  });
   }
-  workers_.Post([this, work = std::move(work), done = std::move(done)] {
-    StatusOr<T> result = stopped_ ? StatusOr<T>(ErrStopped()) : work();
-    --waiting_;
-    done(std::move(result));
+  workers_.Post([this] {
+    std::unique_lock lock(mutex_);
+    const std::function<void()> next = waiting_.Pop();
+    lock.unlock();
+    next();
   });
 }
 
-void Logins::Hash(const std::string& password, Done<std::string> done) {
+void Logins::Hash(const std::string& password, Holder holder, Done<std::string> done) {
   if (password.empty()) {
     done(std::string());
     return;
   }
-  Post<std::string>([this, password] { return HashPassword(password, options_.bcrypt_cost); },
-                    std::move(done));
+  Post<std::string>(
+      holder, [this, password] { return HashPassword(password, options_.bcrypt_cost); },
+      std::move(done));
 }
 
 const std::string& Logins::DummyHash() {
@@ -113,22 +118,26 @@ const std::string& Logins::DummyHash() {
 
 // Compares equal passwords only once: many clients of one user may log in at the same time, for
 // example after a restart.
-void Logins::Compare(const std::string& password, const std::string& hash, Verdict verdict) {
+void Logins::Compare(const std::string& password, const std::string& hash, Holder holder,
+                     Verdict verdict) {
   const std::string question = HmacSha256(own_key_, hash + '\0' + password);
   {
     std::unique_lock lock(mutex_);
     const bool is_known = right_.contains(question);
-    if (is_known || pending_verdicts_ == kLoginsWaitingMax) {
+    const Status room = is_known ? Status::Ok() : logins_.Enter(holder);
+    if (is_known || !room.ok()) {
       lock.unlock();
-      verdict(is_known ? Status::Ok() : ErrTooManyRequests());
-      return;
+      return verdict(room);
     }
-    ++pending_verdicts_;
     std::vector<Verdict>& others = pending_[question];
-    others.push_back(std::move(verdict));
+    others.emplace_back([this, holder, verdict = std::move(verdict)](const Status& status) {
+      logins_.Leave(holder);
+      verdict(status);
+    });
     if (others.size() > 1) return;
   }
   Post<bool>(
+      holder,
       [this, password, hash]() -> StatusOr<bool> {
         ++comparisons_;
         const bool is_right = IsPassword(password, hash.empty() ? DummyHash() : hash);
@@ -146,7 +155,6 @@ void Logins::Conclude(const std::string& question, const Status& status) {
   {
     std::lock_guard lock(mutex_);
     verdicts = std::move(pending_.extract(question).mapped());
-    pending_verdicts_ -= verdicts.size();
     if (right_.size() >= kRightMax) right_.clear();
     if (status.ok()) right_.insert(question);
   }
@@ -154,7 +162,7 @@ void Logins::Conclude(const std::string& question, const Status& status) {
 }
 
 void Logins::LogIn(std::shared_ptr<const store::AuthState> state, const std::string& name,
-                   const std::string& password, Done<std::string> done) {
+                   const std::string& password, Holder holder, Done<std::string> done) {
   // Refused at once, so that large requests don't take memory while they wait. This does not tell
   // whether the user exists.
   constexpr size_t kTypedBytesMax = 4096;
@@ -165,7 +173,7 @@ void Logins::LogIn(std::shared_ptr<const store::AuthState> state, const std::str
   const store::User* user = state->FindUser(name);
   // If the password changes meanwhile, the token belongs to the old one and is invalid.
   const store::Caller caller{name, user == nullptr ? 0 : user->credential};
-  Compare(password, user == nullptr ? "" : user->password_hash,
+  Compare(password, user == nullptr ? "" : user->password_hash, holder,
           [this, state = std::move(state), caller, done = std::move(done)](Status status) {
             if (status.ok()) {
               done(MakeToken(*state, caller));

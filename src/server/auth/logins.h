@@ -11,8 +11,11 @@
 #include <unordered_set>
 #include <vector>
 
+#include "common/shares/fair_queue.h"
 #include "common/status.h"
 #include "common/worker_pool.h"
+#include "server/admission/rooms/memory_budget.h"
+#include "server/admission/rooms/places.h"
 #include "server/auth/auth_options.h"
 #include "server/auth/credentials.h"
 #include "server/auth/jwt.h"
@@ -32,7 +35,8 @@ class Logins {
 
   // Uses `jwt` to make and check JSON web tokens. If it is null, clients get simple tokens
   // (tokens.h).
-  explicit Logins(const AuthOptions& options, std::unique_ptr<Jwt> jwt = nullptr);
+  explicit Logins(const AuthOptions& options, std::unique_ptr<Jwt> jwt = nullptr,
+                  Refusals* refusals = &StandaloneBudget()->refusals());
   ~Logins();  // Calls Stop.
 
   // Returns the user who makes a request, without checking that the user exists. A token takes
@@ -44,7 +48,7 @@ class Logins {
   // ErrAuthFailed if the password is wrong. The check takes just as long if the user does not exist
   // or has no password, so that nobody can find out which users exist.
   void LogIn(std::shared_ptr<const store::AuthState> state, const std::string& name,
-             const std::string& password, Done<std::string> done);
+             const std::string& password, Holder holder, Done<std::string> done);
 
   // Returns a token with which this member can call another one for the same user. `scope` is as in
   // Tokens::Make.
@@ -53,7 +57,7 @@ class Logins {
 
   // Hashes a new password on another thread. The hash of an empty password is empty, and nobody can
   // log in with it.
-  void Hash(const std::string& password, Done<std::string> done);
+  void Hash(const std::string& password, Holder holder, Done<std::string> done);
 
   // Ends everything that still waits with ErrStopped. Idempotent.
   void Stop();
@@ -67,12 +71,13 @@ class Logins {
  private:
   using Verdict = std::function<void(Status)>;
 
-  // Runs `work` on one of the workers; refuses with ErrTooManyRequests or ErrStopped.
+  // Runs `work` on one of the workers, for which clients take turns; refuses with ErrTooManyRequests or ErrStopped.
   template <typename T>
-  void Post(std::function<StatusOr<T>()> work, Done<T> done);
+  void Post(Holder holder, std::function<StatusOr<T>()> work, Done<T> done);
   const std::string& DummyHash();
   // Checks a password. An empty `hash` takes as long as any other, and never matches.
-  void Compare(const std::string& password, const std::string& hash, Verdict verdict);
+  void Compare(const std::string& password, const std::string& hash, Holder holder,
+               Verdict verdict);
   void Conclude(const std::string& question, const Status& status);
   StatusOr<std::string> MakeToken(const store::AuthState& state, const store::Caller& caller) const;
 
@@ -83,14 +88,15 @@ class Logins {
   std::once_flag dummy_made_;
   std::string dummy_hash_;  // the hash of nobody's password; made when it is first needed
   std::atomic<uint64_t> comparisons_{0};
-  std::atomic<size_t> waiting_{0};
+  Places passwords_;  // that are being hashed or compared, or wait for that
+  Places logins_;     // in pending_
   std::atomic<bool> stopped_{false};
 
   // A question is an HMAC, made with own_key_, of a password and the hash to compare it with.
   std::mutex mutex_;
   std::unordered_set<std::string> right_;                // questions whose password was right
   std::map<std::string, std::vector<Verdict>> pending_;  // the callbacks that wait, by question
-  size_t pending_verdicts_ = 0;                          // the number of callbacks in pending_
+  FairQueue<std::function<void()>> waiting_;             // for a worker
 
   WorkerPool workers_;  // last: it uses all of the above
 };

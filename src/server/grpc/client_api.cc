@@ -34,12 +34,12 @@ StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(
   // The methods of health and reflection follow the node's own.
   for (Method& added : std::span(api->methods_).subspan(methods.size()))
     added.cost = CallCost::Of(added.kind, memory);
-  api->group_.servers = loops.size();
-  api->group_.memory = memory;
+  api->buffers_.loops = loops.size();
+  api->buffers_.memory = memory;
   for (rpc::EventLoop* const loop : loops) {
     api->servers_.push_back(std::make_unique<MethodServer>(
         api->methods_, loop, options.max_request_bytes + kReceiveOverheadBytes, take_plain,
-        MethodServer::kStallMax, /*connections_max=*/0, &api->group_));
+        MethodServer::kStallMax, /*connections_max=*/0, &api->buffers_));
   }
   if (loops.size() > 1) api->acceptor_->SpreadHandshakes(options.threads.pool());
   api->acceptor_->SetHttp1(std::move(take_http1));

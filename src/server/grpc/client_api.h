@@ -6,9 +6,9 @@
 #include <memory>
 #include <vector>
 
-#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "rpc/event_loop.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/api/methods.h"
 #include "server/config/options.h"
 #include "server/grpc/health_service.h"
@@ -46,7 +46,7 @@ class ClientApi {
   HealthService health_;
   ReflectionService reflection_;
   Methods methods_;
-  rpc::ServerGroup group_;
+  BufferRoom buffers_;
   std::vector<std::unique_ptr<MethodServer>> servers_;  // one for each loop
   std::unique_ptr<ConnectionAcceptor> acceptor_;        // last: it uses the server
 };

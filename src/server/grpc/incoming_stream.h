@@ -40,7 +40,7 @@ class MethodServer::Incoming final : public rpc::Stream {
   const CallFields& fields() const { return fields_; }
   void NameConnection(RequestContext* context) const { context->client = ConnectionOf(*caller_); }
   std::chrono::milliseconds stall_max() const { return server_->stall_max_; }
-  const MemoryBudget& memory() const { return server_->server_.memory(); }
+  const BufferRoom& room() const { return server_->server_.room(); }
   RecentLogins* recent_logins() const { return &server_->recent_logins_; }
   Credentials MakeCredentials() const { return fields_.MakeCredentials(*caller_); }
   bool HasCredentials() const { return fields_.HasCredentials(*caller_); }

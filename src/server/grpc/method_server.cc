@@ -171,12 +171,12 @@ class MethodServer::UnaryCall final : public RequestCall {
     End(status_);
   }
 
-  // An answer that is larger than the pool of memory lives on what the caches don't use yet.
   void WatchBorrowedMemory() {
-    if (stream_ == nullptr || stream_->unsent_bytes() <= stream_->memory().pool_bytes()) return;
+    if (stream_ == nullptr || !stream_->room().HasBorrowed(stream_->unsent_bytes())) return;
     memory_timer_ =
         loop_->SetTimer(rpc::EventLoop::Clock::now() + std::chrono::milliseconds(20), [this] {
-          if (stream_ == nullptr || !stream_->memory().IsShort()) return WatchBorrowedMemory();
+          if (stream_ == nullptr || !stream_->room().CallsBack(context.holder()))
+            return WatchBorrowedMemory();
           LogWarning(
               "cancelled a large answer that its client had not read yet, because memory is short; "
               "read in pages, or raise the memory limit, unsent_bytes={}",
@@ -267,14 +267,14 @@ void MethodServer::Incoming::OnHeaders() {
 
 MethodServer::MethodServer(const Methods& methods, rpc::EventLoop* loop, size_t message_bytes_max,
                            TakePlainRequest take_plain, std::chrono::milliseconds stall_max,
-                           size_t connections_max, rpc::ServerGroup* group)
+                           size_t connections_max, BufferRoom* room)
     : loop_(loop),
       take_plain_(std::move(take_plain)),
       stall_max_(stall_max),
       server_(loop,
               {.message_bytes_max = message_bytes_max,
                .connections_max = connections_max,
-               .group = group},
+               .room = room},
               [this](const std::shared_ptr<const rpc::Caller>& caller) -> rpc::Stream* {
                 return new Incoming(this, caller);
               }) {

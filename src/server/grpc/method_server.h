@@ -23,12 +23,11 @@ class MethodServer {
   // Serves `methods` on `loop`. Messages from clients may have up to `message_bytes_max` bytes.
   // A backup, or the answer of a scan, ends if its client takes nothing of it for `stall_max`.
   // Requests that are not gRPC go to `take_plain`, or get 415 if that is null. For `connections_max`
-  // and `group`,
-  // see rpc::Server::Options. `methods` and `loop` must outlive this object.
+  // and `room`, see rpc::Server::Options. `methods` and `loop` must outlive this object.
   MethodServer(const Methods& methods, rpc::EventLoop* loop, size_t message_bytes_max,
                TakePlainRequest take_plain = nullptr,
                std::chrono::milliseconds stall_max = kStallMax, size_t connections_max = 0,
-               rpc::ServerGroup* group = nullptr);
+               BufferRoom* room = nullptr);
 
   // Forward to the functions of the same name in rpc::Server.
   void Take(rpc::Accepted accepted) { server_.Take(std::move(accepted)); }

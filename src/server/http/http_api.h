@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
-#include "common/machine/memory_budget.h"
 #include "common/status.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/api/node_api.h"
 #include "server/config/options.h"
 #include "server/http/http_ports.h"

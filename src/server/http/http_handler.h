@@ -7,28 +7,13 @@
 #include <string>
 
 #include "server/admission/pace.h"
+#include "server/admission/rooms/http_room.h"
 #include "server/http/http_answer.h"
 #include "server/http/http_request.h"
 
 namespace raftkv::server {
 
 class Admission;
-
-// Says what an answer may have to wait for. Each kind takes turns by itself, so that no kind holds
-// up the others.
-enum class HttpWait {
-  // These take a thread, and are answered by HttpHandler::Answer.
-  kNothing,
-  kOwnState,
-  kQuorum,
-  kKeys,
-  kLists,
-  kPages,  // the server's own kind, for the later pieces of such an answer
-  // These take none, and are answered by HttpHandler::Open.
-  kCalls,
-  kLeases,
-  kEvents,  // for as long as the client likes
-};
 
 // Produces an answer without blocking. The server destroys the stream when the answer has ended or
 // its client has gone. No function may wait.

@@ -12,7 +12,7 @@ HttpPorts::HttpPorts(const HttpLimits& limits, const HttpHandler* handler, int d
       http2_connections_max_(limits.connections / 2),
       connections_("HTTP", descriptors_end, limits.memory, std::move(room)),
       server_(limits, handler) {
-  http2_group_.memory = limits.memory;
+  http2_buffers_.memory = limits.memory;
 }
 
 HttpPorts::~HttpPorts() { Stop(std::chrono::system_clock::now()); }
@@ -24,7 +24,7 @@ StatusOr<std::vector<int>> HttpPorts::Listen(const std::vector<Url>& urls, bool 
                           ConnectionAcceptor::Listen(urls, &connections_, {certificates_}));
   port.http2 = std::make_unique<MethodServer>(
       no_methods_, server_.loop(), /*message_bytes_max=*/0, server_.TakeHttp2(are_client_ports),
-      MethodServer::kStallMax, http2_connections_max_, &http2_group_);
+      MethodServer::kStallMax, http2_connections_max_, &http2_buffers_);
   port.acceptor->ExpectNoGrpc();
   port.acceptor->SetHttp1(std::bind_front(&HttpServer::Take, &server_, are_client_ports));
   port.acceptor->SetHttp2(std::bind_front(&MethodServer::Take, port.http2.get()));

@@ -40,7 +40,7 @@ class HttpPorts {
   const size_t http2_connections_max_;
   const Methods no_methods_;
   ConnectionLimit connections_;
-  rpc::ServerGroup http2_group_;
+  BufferRoom http2_buffers_;
   HttpServer server_;
   std::vector<Port> ports_;
 };

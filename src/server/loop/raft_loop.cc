@@ -187,7 +187,7 @@ RaftStatus RaftLoop::status() const {
 // --- The raft thread --------------------------------------------------------------------------
 
 RaftLoop::Clock::time_point RaftLoop::TakeTurn() {
-  if (options_.memory->HasChanged(&seen_budget_)) replica_.FitTo(*options_.memory);
+  if (options_.memory->HasChanged(&seen_budget_)) replica_.FollowBudget();
   mailbox_.Take(&mail_);
   const Clock::time_point now = Clock::now();
   if (now >= next_expiry_) {

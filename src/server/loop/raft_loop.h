@@ -16,13 +16,13 @@
 #include <variant>
 #include <vector>
 
-#include "common/machine/memory_budget.h"
 #include "common/mailbox.h"
 #include "common/progress/work_meter.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "raft.pb.h"
 #include "rpc/event_loop.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/loop/raft_access.h"
 #include "server/peer/port_probe.h"
 #include "server/peer/transport.h"

@@ -6,8 +6,9 @@
 #include <functional>
 #include <string>
 
-#include "common/machine/memory_budget.h"
 #include "common/worker_pool.h"
+#include "server/admission/rooms/memory_budget.h"
+#include "server/admission/rooms/scan_scheduler.h"
 #include "server/auth/audit_log.h"
 #include "server/auth/logins.h"
 #include "server/backup/continuous_backup.h"
@@ -15,7 +16,6 @@
 #include "server/loop/raft_loop.h"
 #include "server/metrics/metrics.h"
 #include "server/net/descriptors.h"
-#include "server/scan/scan_scheduler.h"
 #include "server/snapshot/snapshot_receiver.h"
 #include "server/snapshot/snapshot_sender.h"
 #include "server/upkeep/replica_check.h"

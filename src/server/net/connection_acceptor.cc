@@ -136,7 +136,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     since_ = since;
     acceptor_->loop_.CancelTimer(timer_);
     timer_ = acceptor_->loop_.SetTimer(since_ + kSilenceMax, [this] { OnTimeout(); });
-    tenant_->use.Set(rpc::ConnectionUse::kIdle);
+    tenant_->use.Set(ConnectionUse::kIdle);
     acceptor_->loop_.CancelTimer(silence_timer_);
     silence_timer_ = acceptor_->loop_.SetTimer(since_ + kSilenceWhenFull, [this] { OnSilence(); });
   }
@@ -147,7 +147,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     const bool waits_for_us =
         (tls_ != nullptr || bytes_seen_ == 0) && recv(socket_, &byte, 1, MSG_PEEK) > 0;
     if (waits_for_us) return;
-    tenant_->use.Set(rpc::ConnectionUse::kExpendable);
+    tenant_->use.Set(ConnectionUse::kExpendable);
     if (acceptor_->limit_->Allows(socket_) || !tenant_->is_guest()) return;
     // The few descriptors for guests are meant for probes and operators, who speak at once.
     tenant_->ReportRefusal();
@@ -247,7 +247,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     if (!acceptor_->handshakes_ || is_late_ || tls_->is_open())
       return !tls_->Handshake() || SortOpenTls();
     is_away_ = true;
-    tenant_->use.Set(rpc::ConnectionUse::kIdle);
+    tenant_->use.Set(ConnectionUse::kIdle);
     left_at_ = rpc::EventLoop::Clock::now();
     acceptor_->handshakes_->Post([this] {
       acceptor_->loop_.Post(
@@ -277,7 +277,7 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
     rpc::Accepted accepted = tls_ != nullptr
                                  ? rpc::Accepted{socket, std::move(tls_), /*is_tls=*/true}
                                  : rpc::Accepted::Plain(socket);
-    tenant_->use.Set(rpc::ConnectionUse::kIdle);
+    tenant_->use.Set(ConnectionUse::kIdle);
     tenant_->use.NoteCall();
     tenant_->Settle(IdleConnectionBytes(&taker != &acceptor_->take_http1_, accepted.is_tls),
                     accepted.bytes->PeerName());

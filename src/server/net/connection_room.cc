@@ -17,15 +17,6 @@
 namespace raftkv::server {
 namespace {
 
-// Guests and connections that are being closed use descriptors beyond their port's limit. Together
-// they are fewer than those that are kept for other members.
-constexpr size_t kDescriptorGuestsMax = 24;
-constexpr size_t kClosingMax = 32;
-
-size_t MemoryGuestsMax(const MemoryBudget& budget) {
-  return std::clamp<size_t>(budget.limit_bytes() / 64 / kHandshakeBytes, 8, 256);
-}
-
 std::string DescribeOwner(const rpc::ConnectionOwner& owner) {
   const std::string& name = owner.user.empty() ? owner.certificate : owner.user;
   return EscapeControls(name.empty() ? owner.host : name + "@" + owner.host);
@@ -95,14 +86,16 @@ uint64_t ConnectionRoom::Tenant::Weight() const {
 void ConnectionRoom::Tenant::ReportRefusal() {
   Notices notices;
   const MutexLock lock(&room_->mutex_);
-  room_->CountRefusal(*this, &notices);
+  room_->shares_.NoteRefusal(*limit_->memory());
+  room_->LogRefusal(*this, &notices);
 }
 
-void ConnectionRoom::Tenant::ReportFullServer() {
+void ConnectionRoom::Tenant::ReportFullServer(bool is_refused) {
   ++room_->at_limit_;
-  if (!room_->log_pauses_.Over("full server")) return;
   Notices notices;
   const MutexLock lock(&room_->mutex_);
+  if (is_refused) room_->shares_.NoteRefusal(*limit_->memory());
+  if (!room_->log_pauses_.Over("full server")) return;
   notices.lines.push_back("HTTP has as many connections as it may, so idle ones are closed" +
                           room_->DescribeLargest());
 }
@@ -118,16 +111,16 @@ std::shared_ptr<ConnectionRoom::Tenant> ConnectionRoom::Admit(ConnectionLimit* l
   shares_.NoteArrival();
   tenant = std::make_shared<Tenant>(shared_from_this(), limit, socket, shares_.arrivals());
   tenant->bytes = bytes;
-  tenant->lacked_memory_ = !tenant->memory_.TryResize(bytes, MemoryBudget::kConnection);
+  tenant->lacked_memory = !tenant->memory_.TryResize(bytes, MemoryBudget::kConnection);
   const bool lacks_descriptor = !HasDescriptorFor(*tenant);
-  if (!tenant->lacked_memory_ && !lacks_descriptor) {
+  if (!tenant->lacked_memory && !lacks_descriptor) {
     // The guests are counted too, so there is room for them to stay.
     for (ConnectionShares::Entry* const guest : std::list(shares_.guests())) {
       if (static_cast<Tenant*>(guest)->limit_ == limit) shares_.AddResident(guest);
     }
     shares_.AddResident(tenant.get());
   } else if (!FindPlace(tenant.get(), lacks_descriptor, &notices)) {
-    CountRefusal(*tenant, &notices);
+    LogRefusal(*tenant, &notices);
     return nullptr;
   }
   tenant->memory_.Resize(bytes);
@@ -151,32 +144,26 @@ bool ConnectionRoom::HasDescriptorFor(const Tenant& tenant) const {
 
 bool ConnectionRoom::FindPlace(Tenant* tenant, bool lacks_descriptor, Notices* notices) {
   ++at_limit_;
-  if (lacks_descriptor && closing_ >= kClosingMax) return false;
-  if (Displace(tenant, notices)) return true;
-  if (lacks_descriptor && !is_for_clients_) return false;
-  size_t guests_max = lacks_descriptor ? kDescriptorGuestsMax : SIZE_MAX;
-  if (tenant->lacked_memory_)
-    guests_max = std::min(guests_max, MemoryGuestsMax(*tenant->limit_->memory()));
-  if (shares_.guests().size() >= guests_max) {
-    auto* const guest = static_cast<Tenant*>(shares_.FirstGuestToGo());
+  const ConnectionShares::Losers losers =
+      shares_.Place(tenant, lacks_descriptor, closing_, *tenant->limit_->memory());
+  Displace(losers.residents, tenant, notices);
+  if (auto* const guest = static_cast<Tenant*>(losers.guest)) {
     Break(guest);
-    CountRefusal(*guest, notices);
+    LogRefusal(*guest, notices);
   }
-  shares_.AddGuest(tenant);
-  return true;
+  return tenant->standing != Tenant::Standing::kNone;
 }
 
-bool ConnectionRoom::Displace(Tenant* tenant, Notices* notices) {
-  const auto closed = shares_.MakeRoomFor(tenant, tenant->lacked_memory_ ? tenant->bytes : 0);
+void ConnectionRoom::Displace(const std::vector<ConnectionShares::Entry*>& closed,
+                              const Tenant* tenant, Notices* notices) {
   for (ConnectionShares::Entry* const each : closed) Break(static_cast<Tenant*>(each));
   if (!closed.empty() && log_pauses_.Over("displaced")) {
     notices->lines.push_back(fmt::format(
         "closed a connection of {} to make room for one of {}, because the limit of {} is "
         "reached{}",
         DescribeOwner(static_cast<Tenant*>(closed.front())->owner_), DescribeOwner(tenant->owner_),
-        tenant->lacked_memory_ ? "memory" : "open files", DescribeLargest()));
+        tenant->lacked_memory ? "memory" : "open files", DescribeLargest()));
   }
-  return tenant->standing == Tenant::Standing::kResident;
 }
 
 void ConnectionRoom::Rename(Tenant* tenant, Notices* notices) {
@@ -185,7 +172,9 @@ void ConnectionRoom::Rename(Tenant* tenant, Notices* notices) {
   if (key == tenant->client_key) return;
   shares_.Rename(tenant, key);
   // The guest may turn out to be another client than the one that fills its address's share.
-  if (tenant->standing == Tenant::Standing::kGuest) Displace(tenant, notices);
+  if (tenant->standing == Tenant::Standing::kGuest)
+    Displace(shares_.MakeRoomFor(tenant, tenant->lacked_memory ? tenant->bytes : 0), tenant,
+             notices);
 }
 
 // Only the socket's owner may close it. A reset makes it do so, whichever thread and protocol it has.
@@ -197,7 +186,7 @@ void ConnectionRoom::Break(Tenant* tenant) {
   // reset would drop the end of a complete response that is still in the socket.
   int unsent = 0;
   const bool holds_end = ioctl(tenant->socket_, SIOCOUTQ, &unsent) == 0 && unsent > 0 &&
-                         tenant->use.state() == rpc::ConnectionUse::kExpendable;
+                         tenant->use.state() == ConnectionUse::kExpendable;
   const sockaddr nowhere{.sa_family = AF_UNSPEC, .sa_data = {}};
   if (holds_end || connect(tenant->socket_, &nowhere, sizeof(nowhere)) != 0)
     shutdown(tenant->socket_, SHUT_RDWR);
@@ -210,7 +199,7 @@ bool ConnectionRoom::has_guests() const {
 
 bool ConnectionRoom::is_closing_many() const {
   const MutexLock lock(&mutex_);
-  return closing_ >= kClosingMax / 4;
+  return closing_ >= ConnectionShares::kClosingMax / 4;
 }
 
 // --- For the operator -------------------------------------------------------------------------
@@ -220,15 +209,12 @@ ConnectionRoom::Notices::~Notices() {
     LogEvent(EventKind::kNetwork, LogLevel::kWarning, "{}", line);
 }
 
-void ConnectionRoom::CountRefusal(const Tenant& tenant, Notices* notices) {
+void ConnectionRoom::LogRefusal(const Tenant& tenant, Notices* notices) {
   ConnectionLimit& limit = *tenant.limit_;
   limit.CountRefusal();
-  const ConnectionShares::Entry* const largest = shares_.OfLargestClient();
-  limit.memory()->refusals().Note(Limit::kConnections,
-                                  largest != nullptr ? largest->client_key : 0);
-  if (!log_pauses_.Over(tenant.lacked_memory_ ? "memory" : limit.whose())) return;
+  if (!log_pauses_.Over(tenant.lacked_memory ? "memory" : limit.whose())) return;
   const std::string what =
-      tenant.lacked_memory_
+      tenant.lacked_memory
           ? fmt::format(
                 "closed a new connection, because the memory limit of {} MiB has no room for more",
                 limit.memory()->limit_bytes() >> 20)
@@ -240,7 +226,7 @@ void ConnectionRoom::CountRefusal(const Tenant& tenant, Notices* notices) {
       "{}; address={} refused since the start={}{}. Stop a client that leaks connections, or raise "
       "the limit of {}",
       what, tenant.owner_.host, limit.refused(), DescribeLargest(),
-      tenant.lacked_memory_ ? "memory" : "open files"));
+      tenant.lacked_memory ? "memory" : "open files"));
 }
 
 std::string ConnectionRoom::DescribeLargest() const {

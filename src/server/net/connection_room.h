@@ -14,21 +14,14 @@
 #include <vector>
 
 #include "common/log_pause.h"
-#include "common/machine/memory_hold.h"
 #include "common/machine/mutex.h"
 #include "rpc/slot.h"
-#include "server/net/connection_shares.h"
+#include "server/admission/rooms/connection_shares.h"
+#include "server/admission/rooms/memory_hold.h"
 
 namespace raftkv::server {
 
 class ConnectionLimit;
-
-// Returns about how much memory an idle connection takes, with its socket in the kernel.
-constexpr size_t IdleConnectionBytes(bool is_http2, bool is_tls) {
-  return (is_http2 ? 24 << 10 : 8 << 10) + (is_tls ? 20 << 10 : 0);
-}
-// The same during a TLS handshake.
-inline constexpr size_t kHandshakeBytes = 64 << 10;
 
 // Thread-safe. Create it with std::make_shared.
 class ConnectionRoom : public std::enable_shared_from_this<ConnectionRoom> {
@@ -50,7 +43,7 @@ class ConnectionRoom : public std::enable_shared_from_this<ConnectionRoom> {
     void NameCaller(std::string_view user) override;
     rpc::ConnectionOwner Owner() const override;
     uint64_t Weight() const override;
-    void ReportFullServer() override;
+    void ReportFullServer(bool is_refused) override;
 
    private:
     friend class ConnectionRoom;
@@ -65,13 +58,11 @@ class ConnectionRoom : public std::enable_shared_from_this<ConnectionRoom> {
     bool is_listed_ = false;
     bool is_closing_ = false;
     bool has_called_ = false;
-    bool lacked_memory_ = false;  // when it came
   };
 
   // Without `is_for_clients`, only expendable connections are closed, and none gets a descriptor
   // beyond the limit as a guest.
-  explicit ConnectionRoom(bool is_for_clients)
-      : is_for_clients_(is_for_clients), shares_(is_for_clients) {}
+  explicit ConnectionRoom(bool is_for_clients) : shares_(is_for_clients) {}
 
   // Counts a new connection, with `bytes` of memory. Returns null if the socket must be closed at
   // once. `limit` must live as long as any port of this room accepts connections.
@@ -98,15 +89,15 @@ class ConnectionRoom : public std::enable_shared_from_this<ConnectionRoom> {
   bool HasDescriptorFor(const Tenant& tenant) const RAFTKV_LOCK_RULE(requires_capability(mutex_));
   bool FindPlace(Tenant* tenant, bool lacks_descriptor, Notices* notices)
       RAFTKV_LOCK_RULE(requires_capability(mutex_));
-  // Returns whether `tenant` has become a resident.
-  bool Displace(Tenant* tenant, Notices* notices) RAFTKV_LOCK_RULE(requires_capability(mutex_));
+  // Breaks the connections that have made room for `tenant`.
+  void Displace(const std::vector<ConnectionShares::Entry*>& closed, const Tenant* tenant,
+                Notices* notices) RAFTKV_LOCK_RULE(requires_capability(mutex_));
   void Rename(Tenant* tenant, Notices* notices) RAFTKV_LOCK_RULE(requires_capability(mutex_));
   void Break(Tenant* tenant) RAFTKV_LOCK_RULE(requires_capability(mutex_));
-  void CountRefusal(const Tenant& tenant, Notices* notices)
+  void LogRefusal(const Tenant& tenant, Notices* notices)
       RAFTKV_LOCK_RULE(requires_capability(mutex_));
   std::string DescribeLargest() const RAFTKV_LOCK_RULE(requires_capability(mutex_));
 
-  const bool is_for_clients_;
   std::atomic<uint64_t> at_limit_{0};
   mutable Mutex mutex_;
   ConnectionShares shares_ RAFTKV_GUARDED_BY(mutex_);

@@ -14,8 +14,8 @@
 #include <utility>
 
 #include "common/log_pause.h"
-#include "common/machine/memory_budget.h"
 #include "common/status.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/net/connection_room.h"
 
 namespace raftkv::server {

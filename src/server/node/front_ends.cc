@@ -109,10 +109,11 @@ PeerHandlers FrontEnds::HandlersForPeers(OnNotes on_notes) {
   handlers.relay = std::bind_front(ServeRelayed, std::cref(api_->methods()), identity_.id);
   handlers.token_uses = [this] { return tokens_->EncodeUses(Tokens::Clock::now()); };
   handlers.hash_kv = [this](uint64_t revision, const PeerHandlers::HashKvDone& done) {
-    api_->maintenance().HashAt(
-        static_cast<int64_t>(revision), [this, done](Status status, store::KvStore::Hash&& hash) {
-          done(std::move(status), AnswerOf(hash, member_->state()->applied()));
-        });
+    api_->maintenance().HashAt(static_cast<int64_t>(revision), /*holder=*/{},
+                               [this, done](Status status, store::KvStore::Hash&& hash) {
+                                 done(std::move(status),
+                                      AnswerOf(hash, member_->state()->applied()));
+                               });
   };
   // Reads the record now, because the event loop, which answers, must not wait for the disk.
   StatusOr<std::unique_ptr<wal::FirstStart>> first =

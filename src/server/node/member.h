@@ -8,11 +8,11 @@
 #include <span>
 #include <string>
 
-#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "common/worker_pool.h"
 #include "datadir/open.h"
 #include "rpc/event_loop.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/api/read_lanes.h"
 #include "server/config/member_identity.h"
 #include "server/config/options.h"

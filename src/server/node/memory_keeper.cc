@@ -5,7 +5,7 @@
 
 #include "common/events/events.h"
 #include "common/log.h"
-#include "server/admission/lease_room.h"
+#include "server/admission/rooms/lease_room.h"
 #include "server/process/memory_limit.h"
 #include "store/engine/merge_readahead.h"
 #include "store/engine/state_size.h"

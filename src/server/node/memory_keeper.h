@@ -8,9 +8,9 @@
 #include <memory>
 #include <optional>
 
-#include "common/machine/memory_budget.h"
 #include "common/machine/memory_plan.h"
 #include "common/worker_pool.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/auth/tokens.h"
 #include "server/config/options.h"
 #include "server/node/cache_fitter.h"

@@ -6,9 +6,9 @@
 #include <string>
 
 #include "backup/place/place.h"
-#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "datadir/open.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/config/member_identity.h"
 #include "server/config/options.h"
 #include "server/node/security.h"

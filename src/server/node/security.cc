@@ -75,7 +75,7 @@ StatusOr<NodeCertificates> OpenCertificates(const ServerOptions& options, Metric
 }
 
 StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, NodeId self,
-                                            Metrics* metrics) {
+                                            Refusals* refusals, Metrics* metrics) {
   const AuthOptions& auth = options.auth;
   Authentication opened;
   if (!auth.audit_file.empty()) {
@@ -85,7 +85,7 @@ StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, NodeId
   if (auth.jwt) {
     RAFTKV_ASSIGN_OR_RETURN(jwt, Jwt::Open(*auth.jwt));
   }
-  opened.logins = std::make_unique<Logins>(auth, std::move(jwt));
+  opened.logins = std::make_unique<Logins>(auth, std::move(jwt), refusals);
   AddMetrics(metrics, opened.logins.get());
   if (opened.audit) AddMetrics(metrics, opened.audit.get());
   return opened;

@@ -31,6 +31,6 @@ StatusOr<NodeCertificates> OpenCertificates(const ServerOptions& options, Metric
 
 // Opens the audit log, and reads the keys for tokens.
 StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, NodeId self,
-                                            Metrics* metrics);
+                                            Refusals* refusals, Metrics* metrics);
 
 }  // namespace raftkv::server

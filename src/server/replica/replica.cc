@@ -224,7 +224,7 @@ void Replica::ProposeWrites(uint64_t time_ms) {
       continue;
     }
     if (IsTooLargeForNow(waiting_writes_.front().command)) {
-      failures_.Fail(waiting_writes_.front().done, RefuseForFullLog());
+      failures_.Fail(waiting_writes_.front().done, log_room_.Refuse());
       waiting_writes_.pop_front();
       continue;
     }
@@ -250,7 +250,7 @@ void Replica::ProposeWrites(uint64_t time_ms) {
       if (first.ok()) {
         proposals_.Add({first->index + i, first->term}, &write);
       } else {
-        failures_.Fail(write.done, RefuseForFullLog());
+        failures_.Fail(write.done, log_room_.Refuse());
       }
       waiting_writes_.pop_front();
     }

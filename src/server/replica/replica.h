@@ -14,11 +14,12 @@
 #include <string>
 #include <vector>
 
-#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "raft/core.h"
 #include "raft/hold.h"
+#include "server/admission/rooms/log_room.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "server/health/leader_preference.h"
 #include "server/replica/commit_times.h"
 #include "server/replica/election_story.h"
@@ -48,7 +49,7 @@ struct ReplicaOptions {
   uint32_t election_ticks = 10;  // as in raft::Options
   // If so, the member begins with Hold::kCampaign, for a few seconds or until SetHold is called.
   bool awaits_backup = false;
-  const MemoryBudget* memory = StandaloneBudget();  // takes note of refusals
+  const MemoryBudget* memory = StandaloneBudget();
 };
 
 // Says how far a standby is behind its leader.
@@ -135,11 +136,10 @@ class Replica {
   // From Hold::kCampaign on, the member votes only for a log that reaches `needed`.
   void SetHold(raft::Hold hold, Index needed);
   // Gives Raft its shares of the budget, in place of those in its options.
-  void FitTo(const MemoryBudget& memory) {
+  void FollowBudget() {
+    const MemoryBudget& memory = *options_.memory;
     const raft::Options usual;
-    uncommitted_share_ = memory.ForUncommittedEntries(usual.pending_bytes_max);
-    // Only small writes get the additional half, so that large ones can't crowd them out.
-    core_->LimitMemory(uncommitted_share_ + uncommitted_share_ / 2,
+    core_->LimitMemory(log_room_.FollowBudget(usual.pending_bytes_max),
                        memory.ForBuffer(usual.inflight_bytes_max),
                        memory.ForBuffer(usual.cache_bytes_max));
   }
@@ -227,15 +227,10 @@ class Replica {
   bool WaitsForRound(Time now);
   bool MustWaitForFormerLeader(const std::string& command, Time now) const;
   void ProposeWrites(uint64_t time_ms);
-  // Returns whether the command is large, and the log has room only for small ones.
   bool IsTooLargeForNow(const std::string& command) const {
-    return command.size() > MemoryBudget::kSmallBytes &&
-           core_->log().held_bytes() > uncommitted_share_;
+    return log_room_.IsTooLarge(command.size(), core_->log().held_bytes());
   }
   void ExpireRequests(Time now);
-  Status RefuseForFullLog() const {
-    return options_.memory->refusals().Refuse(Limit::kLog, options_.memory->Culprit());
-  }
 
   // In replica_forwards.cc.
   void ForwardWrites(NodeId leader);
@@ -331,7 +326,7 @@ class Replica {
   uint64_t log_cuts_ = 0;
   uint64_t snapshots_installed_ = 0;
   uint64_t leader_changes_ = 0;
-  uint64_t uncommitted_share_ = UINT64_MAX;  // in bytes; FitTo sets it
+  LogRoom log_room_{options_.memory};
   uint64_t entries_proposed_ = 0;
 };
 

@@ -85,7 +85,7 @@ void Replica::OnForwardRefused(Term bound_to, const std::vector<uint64_t>& reque
   for (const uint64_t id : request_ids) {
     forwards_.OnRefused(id, bound_to,
                         reason == ForwardRefusal::kInvalid      ? ErrMembersTooOld()
-                        : reason == ForwardRefusal::kOverloaded ? RefuseForFullLog()
+                        : reason == ForwardRefusal::kOverloaded ? log_room_.Refuse()
                                                                 : Status::Ok());
   }
 }

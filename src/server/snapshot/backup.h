@@ -9,9 +9,9 @@
 #include <string_view>
 #include <utility>
 
-#include "common/machine/memory_budget.h"
 #include "common/status.h"
 #include "etcd/version_sorter.h"
+#include "server/admission/rooms/memory_budget.h"
 #include "store/engine/engine.h"
 #include "store/snapshot/snapshot_file.h"
 

@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "server/admission/rooms/places.h"
+
 namespace raftkv::server {
 
 BackupTransfers::BackupTransfers(store::Engine* engine, std::string data_dir,
@@ -27,7 +29,7 @@ StatusOr<std::unique_ptr<Backup>> BackupTransfers::Begin(const BackupRequest& re
   std::unique_lock lock(mutex_);
   ++beginning_;
   std::unique_ptr<Backup> displaced;
-  if (!kept_.empty() && beginning_ + sending_.size() + kept_.size() > kBackupsMax) {
+  if (!kept_.empty() && beginning_ + sending_.size() + kept_.size() > Places::kBackups.count) {
     displaced = std::move(kept_.front().backup);
     kept_.pop_front();
   }

@@ -17,9 +17,6 @@
 
 namespace raftkv::server {
 
-// How many backups a member holds at a time. Each keeps files open, and old ones from being deleted.
-inline constexpr size_t kBackupsMax = 2;
-
 struct BackupRequest {
   BackupScope scope = BackupScope::kApplied;
   bool is_resumable = false;
@@ -43,7 +40,7 @@ class BackupTransfers {
                   const MemoryBudget* memory = StandaloneBudget());
 
   // Gives a backup to `write`, which returns kCancelled if the client has gone. The caller runs at
-  // most kBackupsMax of these calls at a time. A request to resume gets kUnavailable while the
+  // most as many of these calls at a time as Places::kBackups admits. A request to resume gets kUnavailable while the
   // backup's former transfer has not ended, and kNotFound if the backup is gone.
   Status Send(const BackupRequest& request, const WriteBackupPiece& write);
 

@@ -8,16 +8,6 @@
 namespace raftkv::server {
 namespace {
 
-// Every so many bytes of a watch's keys count as one more watch.
-size_t WeightOfWatch(size_t key_bytes) { return 1 + key_bytes / 512; }
-
-// These estimate the memory of a watch without its keys, and of a stream with its call.
-constexpr size_t kWatchBytes = 400;
-constexpr size_t kWatchStreamBytes = 3 << 10;
-
-// Keys count twice, because measuring a large revision copies them.
-size_t MemoryOfWatch(size_t key_bytes) { return kWatchBytes + 2 * key_bytes; }
-
 // Returns an error as Go's gRPC prints it. Clients recognize refused watches by this text.
 std::string AsGoPrints(const Status& status) {
   const char* code = "Unknown";
@@ -72,38 +62,11 @@ void WatchHub::Touch(WatchStream* stream) {
   if (!std::exchange(stream->touched, true)) touched_.push_back(stream);
 }
 
-Status WatchHub::CheckMemory(Holder holder, size_t bytes) {
-  const MemoryBudget& budget = *options_.memory;
-  const size_t used = bytes_.total();
-  // The share shrinks as connections grow, but each of those may want a watch.
-  const size_t most = budget.limit_bytes() / 8;
-  if (used + bytes <= budget.ForWatches(UINT64_MAX) ||
-      (used + bytes <= most && bytes <= budget.SpareBytes())) {
-    reserve_.OnFit(used + bytes);
-    return Status::Ok();
-  }
-  if (bytes_.MayUseReserve(holder, bytes, ShareLedger::ReserveFor(most), reserve_.Taken(used)) &&
-      bytes <= budget.HeadroomBytes()) {
-    return Status::Ok();
-  }
-  budget.refusals().Note(Limit::kWatchMemory, bytes_.Culprit());
-  return {Code::kResourceExhausted,
-          "raftkv: this node has too many watches for its memory limit of " +
-              std::to_string(options_.memory->limit_bytes() >> 20) +
-              " MiB; cancel some, use another node, or give it more memory"};
-}
-
 void WatchHub::Open(WatchClient* client, bool requires_leader) {
-  // A stream is of no use without room for a few watches.
   const Holder holder = client->holder();
-  if (const Status room = CheckMemory(holder, 2 * kWatchStreamBytes); !room.ok()) {
-    ++refused_;
-    // Go's client tries again only after this code.
-    return client->Finish(Status(Code::kUnavailable, room.message()));
-  }
+  if (const Status room = room_.AddStream(holder); !room.ok()) return client->Finish(room);
   auto stream = std::make_unique<WatchStream>(++last_stream_, client, &options_.limits, &memory_);
   stream->holder = holder;
-  bytes_.Add(holder, kWatchStreamBytes);
   stream->requires_leader = requires_leader;
   Touch(stream.get());
   streams_[client] = std::move(stream);
@@ -137,7 +100,7 @@ void WatchHub::Finish(WatchStream* stream, const Status& status) {
   stream->blocked.clear();
   while (!stream->watches.empty()) Remove(&stream->watches.begin()->second);
   if (stream->awaits_chunk_memory) std::erase(awaiting_chunk_memory_, stream);
-  bytes_.Remove(stream->holder, kWatchStreamBytes);
+  room_.RemoveStream(stream->holder);
   stream->closed = true;
   stream->client()->Finish(status);
   closed_.push_back(std::move(streams_.extract(stream->client()).mapped()));
@@ -173,7 +136,6 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
 
   WatchedKeys keys = WatchedKeys::Of(request.key(), request.range_end());
   const size_t key_bytes = keys.key.size() + keys.end.size();
-  const size_t weight = WeightOfWatch(key_bytes);
   std::string refusal;
   if (!refused.ok()) {
     refusal = AsGoPrints(refused);
@@ -185,14 +147,8 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
              (request.watch_id() != 0 && stream->watches.contains(request.watch_id()))) {
     // Clients take -1 for a refusal, so no watch can have it.
     refusal = "mvcc: duplicate watch ID provided on the WatchStream";
-  } else if (!weights_.Admits(stream->holder, weight, options_.watches_max, weights_.total())) {
-    refusal = "raftkv: this node has too many watches; use another node, or raise --max-watches";
-    options_.memory->refusals().Note(Limit::kWatches, weights_.Culprit());
-    ++refused_;
-  } else if (const Status room = CheckMemory(stream->holder, MemoryOfWatch(key_bytes));
-             !room.ok()) {
+  } else if (const Status room = room_.AddWatch(stream->holder, key_bytes); !room.ok()) {
     refusal = room.message();
-    ++refused_;
   }
   if (!refusal.empty()) {
     response.set_canceled(true);
@@ -209,8 +165,6 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
   }
   Watch& watch = stream->watches[id];
   ++watches_;
-  weights_.Add(stream->holder, weight);
-  bytes_.Add(stream->holder, MemoryOfWatch(key_bytes));
   watch.key_bytes = static_cast<uint32_t>(key_bytes);
   watch.stream = stream;
   watch.id = id;
@@ -281,8 +235,7 @@ void WatchHub::Remove(Watch* watch) {
 
 void WatchHub::Forget(Watch* watch) {
   --watches_;
-  weights_.Remove(watch->stream->holder, WeightOfWatch(watch->key_bytes));
-  bytes_.Remove(watch->stream->holder, MemoryOfWatch(watch->key_bytes));
+  room_.RemoveWatch(watch->stream->holder, watch->key_bytes);
   if (watch == retrying_) retrying_ = nullptr;
   auto node = std::exchange(watch->stream, nullptr)->watches.extract(watch->id);
   // It is still in an index only if the thread that reads the store is using that.
@@ -375,7 +328,7 @@ WatchStats WatchHub::stats() const {
   stats.watches = watches_;
   stats.behind = blocked_ + starved_.size() + awaiting_chunk_memory_.size();
   stats.events = events_;
-  stats.refused = refused_;
+  stats.refused = room_.refused();
   stats.event_bytes = memory_.bytes();
   stats.changes_replayed = changes_replayed_;
   for (const auto& pass : passes_) {

@@ -29,12 +29,12 @@
 #include <utility>
 #include <vector>
 
-#include "common/machine/memory_budget.h"
 #include "common/machine/thresholds.h"
 #include "common/rng.h"
-#include "common/shares/share_ledger.h"
 #include "common/status.h"
 #include "rpc.pb.h"
+#include "server/admission/rooms/memory_budget.h"
+#include "server/admission/rooms/watch_room.h"
 #include "server/watch/event_encoder.h"
 #include "server/watch/event_memory.h"
 #include "server/watch/history_pass.h"
@@ -176,8 +176,6 @@ class WatchHub {
   void Touch(WatchStream* stream);
   void Finish(WatchStream* stream, const Status& status);
   void SendAndRead(WatchStream* stream);
-  // Returns an error unless the watches and streams of `holder` may take `bytes` more.
-  Status CheckMemory(Holder holder, size_t bytes);
 
   // Requests.
   void Create(WatchStream* stream, const etcdserverpb::WatchCreateRequest& request,
@@ -239,10 +237,7 @@ class WatchHub {
   std::deque<WatchStream*> awaiting_chunk_memory_;
   Progress progress_;  // streams by when they are due
   size_t watches_ = 0;
-  ShareLedger weights_;   // of the watches
-  ShareLedger bytes_;     // of the watches and streams
-  ReserveGauge reserve_;  // of those bytes
-  uint64_t refused_ = 0;
+  WatchRoom room_{options_.memory, options_.watches_max};
   size_t blocked_ = 0;
   uint64_t events_ = 0;
 

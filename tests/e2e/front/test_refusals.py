@@ -1,6 +1,8 @@
 """A refusal keeps etcd's error, and the log, a metric and `doctor` name the limit and who holds it."""
 
+import contextlib
 import itertools
+import socket
 
 import grpc
 import pytest
@@ -71,6 +73,38 @@ def test_too_many_hashes_at_once_are_refused_at_a_named_limit(make_cluster):
     calls = [hash_kv.future(b"", timeout=50, metadata=node.client.metadata) for _ in range(200)]
     refused = sum("too many hashes at once" in str(call.exception()) for call in calls)
     assert 0 < refused == node.metric('raftkv_refusals_total{limit="maintenance"}')
+    node.wait_for_log("refused clients at the limit 'maintenance'")
+    assert "holder=unknown" not in node.log_text()
+
+
+def test_a_full_port_for_metrics_refuses_at_a_named_limit(make_cluster):
+    node = make_cluster(1).nodes[0]
+    node.open_files = (1024, 1024)
+    node.start(listen_http_urls=None, listen_metrics_urls=f"http://127.0.0.1:{node.http_port}")
+    node.wait_for_log("ready to serve")
+    with contextlib.ExitStack() as connections:
+        def leave_responses_unread():
+            connection = connections.enter_context(socket.socket())
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            with contextlib.suppress(ConnectionError):
+                connection.connect(("127.0.0.1", node.http_port))
+                connection.sendall(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n" * 200)
+            return "refused clients at the limit 'connections'" in node.log_text()
+
+        wait_until(leave_responses_unread, "the limit is named", 10)
+    assert "holder=127.0.0.1" in node.log_text()
+
+
+def test_a_login_overtakes_a_flood_of_wrong_passwords(make_cluster):
+    node = make_cluster(1, bcrypt_cost=10).start().nodes[0]
+    auth.enable(node.client)
+    with node.connect() as careless, node.connect() as other:
+        log_in = rpc.AuthStub(careless.channel).Authenticate
+        flood = [log_in.future(rpc.AuthenticateRequest(name="u", password=str(n)), timeout=60) for n in range(2200)]
+        node.wait_for_log("refused clients at the limit 'logins'")
+        # Nobody has checked this password yet, so its check has to queue.
+        assert "authentication failed" in auth.outcome(other.invoke, "Auth/Authenticate", name="u", password="typo")
+        assert sum(not call.done() for call in flood) > 1000
 
 
 def test_a_sessions_retry_gets_its_lease_although_the_store_is_full(make_cluster):

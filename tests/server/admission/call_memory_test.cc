@@ -6,8 +6,8 @@
 #include <string>
 
 #include "server/admission/field_checks.h"
-#include "server/admission/lease_room.h"
 #include "server/admission/parse_request.h"
+#include "server/admission/rooms/lease_room.h"
 #include "server/admission/txn_excerpt.h"
 #include "server/admission/wire_fields.h"
 

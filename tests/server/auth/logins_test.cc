@@ -73,7 +73,7 @@ class LoginsTest : public DirectoryFixture {
     const auto state = std::make_shared<const store::AuthState>(state_);
     std::vector<std::promise<StatusOr<std::string>>> promises(static_cast<size_t>(times));
     for (auto& promise : promises) {
-      logins_->LogIn(state, name, password, [&promise](StatusOr<std::string> token) {
+      logins_->LogIn(state, name, password, {}, [&promise](StatusOr<std::string> token) {
         promise.set_value(std::move(token));
       });
     }
@@ -132,7 +132,7 @@ TEST_F(LoginsTest, TheTokenNamesThePasswordThatWasGiven) {
 TEST_F(LoginsTest, AHashIsMadeForEachPasswordButNone) {
   const auto hash = [&](const std::string& password) {
     std::promise<StatusOr<std::string>> promise;
-    logins_->Hash(password,
+    logins_->Hash(password, {},
                   [&](StatusOr<std::string> made) { promise.set_value(std::move(made)); });
     return promise.get_future().get();
   };

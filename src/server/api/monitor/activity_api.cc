@@ -42,13 +42,8 @@ void ActivityApi::Recent(raftkvpb::RecentRequest request, const RequestContext& 
     return done(InvalidArgument("raftkv: this version does not know that subject"), {});
   if (request.leases_size() > kLeasesMax)
     return done(InvalidArgument("raftkv: ask for at most 1,000 leases at once"), {});
-  WorkerPool& pool = request.only_own() ? answers_ : surveys_;
-  if (pool.queue_depth() >= kWaitingMax)
-    return done(
-        parts_.path->admission()->refusals().Refuse(Limit::kSurveys, context.holder().client), {});
-  pool.Post([this, request = std::move(request), context, done = std::move(done)] {
-    if (is_stopping_ || ReadOrigin::Of(context).has_left()) return done(ErrStopped(), {});
-    done(Status::Ok(), request.only_own() ? OwnPart(request) : AllParts(request, context));
+  Survey<raftkvpb::RecentResponse>(request.only_own(), context, std::move(done), [=, this] {
+    return request.only_own() ? OwnPart(request) : AllParts(request, context);
   });
 }
 

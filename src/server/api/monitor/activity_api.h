@@ -4,14 +4,18 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <string>
+#include <utility>
 
 #include "activity.pb.h"
+#include "common/etcd_errors.h"
 #include "common/formats/moment.h"
 #include "common/worker_pool.h"
 #include "server/activity/activity_recorder.h"
 #include "server/activity/event_journal.h"
 #include "server/activity/trend_history.h"
+#include "server/admission/rooms/places.h"
 #include "server/api/monitor_api.h"
 #include "server/api/request_path.h"
 
@@ -48,8 +52,21 @@ class ActivityApi {
   void Stop();
 
  private:
-  static constexpr size_t kWaitingMax = 32;
-
+  // Runs `answer` on a thread for questions to all members, or on that for this member's own part.
+  template <typename Response>
+  void Survey(bool only_own, const RequestContext& context, Done<Response> done,
+              std::function<Response()> answer) {
+    Places* const places = only_own ? &answer_places_ : &survey_places_;
+    if (const Status room = places->Enter(context.holder()); !room.ok()) return done(room, {});
+    (only_own ? answers_ : surveys_)
+        .Post([this, places, origin = ReadOrigin::Of(context), done = std::move(done),
+               answer = std::move(answer)] {
+          const bool is_wanted = !is_stopping_ && !origin.has_left();
+          Response response = is_wanted ? answer() : Response();
+          places->Leave(origin.holder);
+          done(is_wanted ? Status::Ok() : ErrStopped(), std::move(response));
+        });
+  }
   raftkvpb::RecentResponse OwnPart(const raftkvpb::RecentRequest& request);
   raftkvpb::RecentResponse AllParts(raftkvpb::RecentRequest request, const RequestContext& context);
   void AddLimits(raftkvpb::ClientLoad* load) const;
@@ -66,6 +83,8 @@ class ActivityApi {
   std::chrono::steady_clock::time_point next_save_;
   int64_t sampled_interval_ = 0;
   std::atomic<bool> is_stopping_{false};
+  Places survey_places_{Places::kSurveys, &parts_.path->admission()->refusals()};
+  Places answer_places_{Places::kSurveys, &parts_.path->admission()->refusals()};
   // Apart, because a sample may wait for the disk, and a survey for the other members' answers.
   WorkerPool sampler_{1, "sampler", 2 * TrendHistory::kInterval};
   WorkerPool surveys_{4, "activity"};

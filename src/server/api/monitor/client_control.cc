@@ -14,15 +14,10 @@ void ActivityApi::Disconnect(raftkvpb::DisconnectRequest request, const RequestC
       request.name().size() > store::kRuleNameBytesMax) {
     return done(InvalidArgument("raftkv: name a user, a certificate or an address"), {});
   }
-  WorkerPool& pool = request.only_own() ? answers_ : surveys_;
-  if (pool.queue_depth() >= kWaitingMax)
-    return done(
-        parts_.path->admission()->refusals().Refuse(Limit::kSurveys, context.holder().client), {});
-  pool.Post([this, request = std::move(request), context, done = std::move(done)] {
-    if (is_stopping_ || ReadOrigin::Of(context).has_left()) return done(ErrStopped(), {});
+  Survey<raftkvpb::DisconnectResponse>(request.only_own(), context, std::move(done), [=, this] {
     raftkvpb::DisconnectResponse response = DisconnectHere(request, context);
     if (!request.only_own()) DisconnectAtOthers(request, context, &response);
-    done(Status::Ok(), std::move(response));
+    return response;
   });
 }
 

@@ -96,7 +96,8 @@ void QuotaGuard::Submit(store::CommandType type, const Request& request,
   if (store_->rules_stamp() == 0) return path_->Submit(type, request, context, std::move(done));
   store::PrefixChanges most = ledger_.NoGrowth();
   store::AddMostGrowth(request, &most);
-  QuotaLedger::Decision decision = ledger_.Decide(most, most, /*is_final=*/false, Clock::now());
+  QuotaLedger::Decision decision =
+      ledger_.Decide(most, most, context.holder(), /*is_final=*/false, Clock::now());
   if (decision.verdict == QuotaVerdict::kAdmit) {
     if (!decision.claim.rooms.empty()) {
       done = [this, claim = std::move(decision.claim), finish = std::move(done)](
@@ -151,7 +152,7 @@ void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
 void QuotaGuard::Decide(const std::shared_ptr<Check>& check) {
   const bool is_final = check->had_caught_up && !check->missed_earlier_writes;
   QuotaLedger::Decision decision =
-      ledger_.Decide(*check->growth, *check->most, is_final, Clock::now());
+      ledger_.Decide(*check->growth, *check->most, check->context.holder(), is_final, Clock::now());
   switch (decision.verdict) {
     case QuotaVerdict::kAdmit:
       return check->Propose(std::move(decision.claim));
@@ -168,8 +169,7 @@ void QuotaGuard::Decide(const std::shared_ptr<Check>& check) {
 void QuotaGuard::LookAgain(const std::shared_ptr<Check>& check, Clock::duration pause) {
   if (Clock::now() - check->began > kQuotaWaitMax ||
       !held_.Hold(pause, check->request_bytes, [this, check] { Look(check); }))
-    check->Fail(
-        path_->admission()->refusals().Refuse(Limit::kQuota, check->context.holder().client));
+    check->Fail(ledger_.GiveUp(check->context.holder()));
 }
 
 void QuotaGuard::CatchUpAndLook(const std::shared_ptr<Check>& check) {
@@ -184,7 +184,6 @@ void QuotaGuard::CatchUpAndLook(const std::shared_ptr<Check>& check) {
 }
 
 void QuotaGuard::Refuse(const std::shared_ptr<Check>& check, const Status& refusal) {
-  path_->admission()->refusals().Note(Limit::kQuota, check->context.holder().client);
   // Only the error is delayed, and not the connection's other writes.
   check->context.EndWrite();
   const auto fail = [check, refusal] { check->Fail(refusal); };

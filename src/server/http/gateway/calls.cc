@@ -21,9 +21,6 @@ namespace {
 
 using google::protobuf::Message;
 
-// A WebSocket's client may be so far ahead of the method.
-constexpr size_t kUnreadRequestBytesMax = 4 << 20;
-
 const google::protobuf::MethodDescriptor* DescriptorOf(const Method& method) {
   std::string name(method.path.substr(1));
   name.replace(name.find('/'), 1, ".");
@@ -114,11 +111,8 @@ class GatewayCall final : public HttpStream {
     const bool takes_more = described_ != nullptr && described_->client_streaming();
     if (context_ != nullptr) return Start(message, takes_more);
     if (!takes_more || stream_ == nullptr) return;
-    if (stream_->unread_bytes() > kUnreadRequestBytesMax) {
-      api_->admission().refusals().Note(Limit::kBufferMemory, holder_.client);
-      return Fail({Code::kResourceExhausted,
-                   "raftkv: too many requests wait on this WebSocket; read its answers"});
-    }
+    const Status room = api_->admission().AdmitUnreadRequests(stream_->unread_bytes(), holder_);
+    if (!room.ok()) return Fail(room);
     const StatusOr<Requests> requests = Parse(message, /*may_be_none=*/true);
     if (!requests.ok()) return Fail(requests.status());
     for (const auto& request : *requests) stream_->Send(*request);

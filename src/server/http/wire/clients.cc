@@ -26,7 +26,7 @@ void HttpClients::Remove(AnswerSink* client) {
 void HttpClients::SetIdle(AnswerSink* client, bool is_idle) {
   Entry& entry = entries_.at(client);
   if (entry.slot != nullptr) {
-    entry.slot->use.Set(is_idle ? rpc::ConnectionUse::kExpendable : rpc::ConnectionUse::kBusy);
+    entry.slot->use.Set(is_idle ? ConnectionUse::kExpendable : ConnectionUse::kBusy);
     entry.slot->use.NoteCall();
   }
   auto& place = entry.idle_place;

@@ -30,15 +30,15 @@ Exchange::Exchange(HttpResources* resources, HttpRequest request, AnswerSink* si
 Exchange::~Exchange() {
   *client_left_ = true;
   ticket_.reset();  // first, because what follows may give out turns
-  if (is_admitted_) resources_->Dismiss(wait_, holder_);
-  if (delays_connection_) resources_->RemoveDelayed();
+  if (is_admitted_) resources_->room.Dismiss(wait_, holder_);
+  if (delays_connection_) resources_->room.RemoveDelayed();
   SetUnsent(0);
 }
 
 void Exchange::SetUnsent(size_t bytes) {
   const size_t before = std::exchange(unsent_bytes_, bytes);
   const bool used_reserve = std::exchange(uses_reserve_, uses_reserve_ && bytes > 0);
-  resources_->ChangeUnsent(holder_, before, bytes, used_reserve);
+  resources_->room.ChangeUnsent(holder_, before, bytes, used_reserve);
 }
 
 // A request waits for its rate before it takes a place that other clients need too.
@@ -54,10 +54,10 @@ void Exchange::AwaitRate() {
   if (!status.ok()) return Refuse(RefusalOf(status));
   if (!pacer_->Defer([this] { Enter(); })) return Enter();
   if (!sink_->is_connection()) return;
-  delays_connection_ = resources_->AddDelayed();
+  delays_connection_ = resources_->room.AddDelayed(wait_);
   if (delays_connection_) return;
   pacer_->Cancel();
-  OnDeadline();
+  Refuse(resources_->handler->TooMany(wait_));
 }
 
 bool Exchange::is_delayed() const { return pacer_ != nullptr && pacer_->is_waiting(); }
@@ -70,17 +70,14 @@ void Exchange::Refuse(const HttpRefusal& refusal) {
 void Exchange::Enter() {
   WritePlace* const place = request_->write_place.get();
   if (place != nullptr && place->Defer(&resources_->loop, [this] { Enter(); })) return;
-  if (std::exchange(delays_connection_, false)) resources_->RemoveDelayed();
-  is_admitted_ = resources_->Admit(wait_, holder_);
-  if (is_admitted_) {
-    AwaitTurn(wait_);
-  } else {
-    OnDeadline();
-  }
+  if (std::exchange(delays_connection_, false)) resources_->room.RemoveDelayed();
+  is_admitted_ = resources_->room.Admit(wait_, holder_);
+  if (!is_admitted_) return Refuse(resources_->handler->TooMany(wait_));
+  AwaitTurn(wait_);
 }
 
 void Exchange::AwaitTurn(HttpWait wait) {
-  ticket_ = resources_->turns(wait).Ask([this] { OnTurn(); }, holder_);
+  ticket_ = resources_->room.turns(wait).Ask([this] { OnTurn(); }, holder_);
   if (ticket_->has_turn()) return OnTurn();
   awaits_ = Awaits::kTurn;
   // A client can't ask again for a part of an answer.
@@ -91,7 +88,7 @@ void Exchange::AwaitTurn(HttpWait wait) {
 
 void Exchange::OnTurn() {
   uses_reserve_ = ticket_->has_passed_pause();
-  if (uses_reserve_) SetUnsent(HttpResources::kUnmadeAnswerBytes);
+  if (uses_reserve_) SetUnsent(HttpRoom::kUnmadeAnswerBytes);
   awaits_ = Awaits::kPiece;
   deadline_.Clear();
   if (wait_ >= HttpWait::kCalls && !has_head_) return Open();
@@ -144,7 +141,7 @@ void Exchange::Deliver(HttpAnswer piece) {
   if (piece.end != HttpAnswer::End::kMore) stream_.reset();
   // A client that does not read its probes' answers must not keep others from asking.
   if (wait_ <= HttpWait::kQuorum && std::exchange(is_admitted_, false))
-    resources_->Dismiss(wait_, holder_);
+    resources_->room.Dismiss(wait_, holder_);
   make_ = std::exchange(piece.next, nullptr);
   // Small answers fit into the socket, and probes must not be cut off.
   constexpr size_t kUncountedBytesMax = 16 << 10;
@@ -192,7 +189,7 @@ void Exchange::OnDeadline() {
   const HttpLimits& limits = resources_->limits;
   if (awaits_ == Awaits::kTurn) {
     ticket_.reset();
-    resources_->NoteRefusal(wait_);
+    resources_->room.GiveUp(wait_);
     Refuse(resources_->handler->TooMany(wait_));
   } else if (awaits_ == Awaits::kPiece) {
     std::string heartbeat = stream_->Heartbeat();
@@ -200,7 +197,7 @@ void Exchange::OnDeadline() {
     sends_heartbeat_ = true;
     Send({.body = std::move(heartbeat), .end = HttpAnswer::End::kMore});
   } else if (rpc::EventLoop::Clock::now() - sent_at_ >= limits.answer ||
-             (unsent_bytes_ > 0 && resources_->has_waiting_for_memory())) {
+             (unsent_bytes_ > 0 && resources_->room.has_waiting_for_memory())) {
     sink_->Abort();
   } else {
     deadline_.SetIn(limits.patience / 4);

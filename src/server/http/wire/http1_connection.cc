@@ -87,7 +87,7 @@ void Http1Connection::FlushSoon() {
 // --- Requests ---------------------------------------------------------------------------------
 
 void Http1Connection::OnReady(uint32_t events) {
-  resources_->FollowBudget();
+  resources_->room.FollowBudget();
   FlushSoon();
   if (state_ == State::kOver || sent_ < output_.size()) return;
   if (state_ == State::kQueued || (state_ == State::kAnswering && !current_.listens)) {
@@ -163,7 +163,7 @@ bool Http1Connection::MayReadBody() {
       ReadRequest();
       FlushSoon();
     };
-    current_.body_ticket = resources_->large_bodies().Ask(go_on, origin_.holder());
+    current_.body_ticket = resources_->room.large_bodies().Ask(go_on, origin_.holder());
   }
   if (!current_.body_ticket->has_turn()) Enter(State::kQueued, resources_->limits.turn);
   return current_.body_ticket->has_turn();
@@ -212,10 +212,10 @@ void Http1Connection::ReadMessages(std::string_view bytes) {
   if (websocket_->unfinished_bytes() <= kSmallBodyBytesMax) {
     if (std::exchange(message_ticket_, nullptr) != nullptr) deadline_.Clear();
   } else if (message_ticket_ == nullptr) {
-    message_ticket_ = resources_->large_bodies().Ask([] {});
+    message_ticket_ = resources_->room.large_bodies().Ask([] {});
     deadline_.SetIn(resources_->limits.patience);
     if (message_ticket_->has_turn()) return;
-    resources_->NoteRefusedBody();
+    resources_->room.GiveUpBody();
     Abort();
   }
 }
@@ -236,7 +236,7 @@ void Http1Connection::OnDeadline() {
   if (state_ == State::kBody && rpc::EventLoop::Clock::now() < current_.body_deadline) {
     const size_t size = reader_.request().body.size();
     const bool is_slow = size - std::exchange(current_.body_bytes_seen, size) < kBodyProgressMin;
-    if (!is_slow || !current_.body_ticket || !resources_->large_bodies().has_waiting()) {
+    if (!is_slow || !current_.body_ticket || !resources_->room.large_bodies().has_waiting()) {
       return deadline_.SetIn(limits.patience);
     }
   }
@@ -246,7 +246,7 @@ void Http1Connection::OnDeadline() {
                         "body within {} ms, without pauses",
                         limits.head.count(), limits.body.count())});
   } else if (state_ == State::kQueued) {
-    resources_->NoteRefusedBody();
+    resources_->room.GiveUpBody();
     Refuse(resources_->handler->TooMany(HttpWait::kKeys));
   } else if (state_ != State::kAnswering || exchange_ == nullptr || message_ticket_) {
     Abort();

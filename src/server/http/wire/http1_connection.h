@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "common/machine/memory_hold.h"
 #include "rpc/byte_stream.h"
+#include "server/admission/rooms/memory_hold.h"
 #include "server/http/wire/clients.h"
 #include "server/http/wire/websocket.h"
 

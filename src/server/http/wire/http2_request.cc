@@ -109,7 +109,7 @@ void Http2Request::OnClosed() {
 // --- The HTTP server's thread -----------------------------------------------------------------
 
 void Http2Request::Begin(HttpRequest request) {
-  resources_->FollowBudget();
+  resources_->room.FollowBudget();
   if (clients_->is_stopping()) {
     return Send(resources_->Refuse(request, {503, "unavailable", "the node is stopping"}));
   }

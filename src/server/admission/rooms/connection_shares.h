@@ -17,9 +17,17 @@
 #include <vector>
 
 #include "common/shares/share_ledger.h"
-#include "rpc/slot.h"
+#include "server/admission/rooms/connection_use.h"
+#include "server/admission/rooms/memory_budget.h"
 
 namespace raftkv::server {
+
+// Returns about how much memory an idle connection takes, with its socket in the kernel.
+constexpr size_t IdleConnectionBytes(bool is_http2, bool is_tls) {
+  return (is_http2 ? 24 << 10 : 8 << 10) + (is_tls ? 20 << 10 : 0);
+}
+// The same during a TLS handshake.
+inline constexpr size_t kHandshakeBytes = 64 << 10;
 
 // Not thread-safe.
 class ConnectionShares {
@@ -28,13 +36,17 @@ class ConnectionShares {
   // is in use to anybody.
   static constexpr uint64_t kFew = 8;
 
+  // Connections that are being closed use descriptors beyond their port's limit, as guests do.
+  static constexpr size_t kClosingMax = 32;
+
   struct Entry {
     enum class Standing : uint8_t { kNone, kResident, kGuest };
 
-    const rpc::ConnectionUse* usage = nullptr;
-    uint64_t host_key = 0;    // a ClientKey
-    uint64_t client_key = 0;  // equals host_key until more is known; change it with Rename
-    uint64_t bytes = 0;       // the memory that it counts as
+    const ConnectionUse* usage = nullptr;
+    uint64_t host_key = 0;       // a ClientKey
+    uint64_t client_key = 0;     // equals host_key until more is known; change it with Rename
+    uint64_t bytes = 0;          // the memory that it counts as
+    bool lacked_memory = false;  // when it came
     Standing standing = Standing::kNone;
     std::list<Entry*>::iterator place;
   };
@@ -51,6 +63,16 @@ class ConnectionShares {
   void AddGuest(Entry* entry);
   void Remove(Entry* entry);
   void Rename(Entry* entry, uint64_t client_key);
+
+  // Finds a place for a connection that lacks memory or a descriptor, while `closing` others are being
+  // closed. Its standing shows whether it got one. Notes each refusal in `budget`.
+  struct Losers {
+    std::vector<Entry*> residents;
+    Entry* guest = nullptr;
+  };
+  Losers Place(Entry* entry, bool lacks_descriptor, size_t closing, const MemoryBudget& budget);
+  // Notes that a connection is closed for lack of room, and who holds the most.
+  void NoteRefusal(const MemoryBudget& budget) const;
 
   // Chooses at least one resident to close, and as many as have `bytes` together, and removes them.
   // If they suffice, `entry` becomes a resident.

@@ -1,4 +1,4 @@
-#include "server/scan/scan_scheduler.h"
+#include "server/admission/rooms/scan_scheduler.h"
 
 #include <gtest/gtest.h>
 

@@ -18,8 +18,8 @@
 
 #include "common/machine/memory_plan.h"
 #include "common/machine/mutex.h"
-#include "common/shares/refusals.h"
 #include "common/shares/share_ledger.h"
+#include "server/admission/rooms/refusals.h"
 
 namespace raftkv {
 

@@ -7,9 +7,9 @@
 #include <array>
 #include <cstdint>
 
-#include "common/machine/memory_budget.h"
 #include "common/machine/mutex.h"
 #include "common/shares/share_ledger.h"
+#include "server/admission/rooms/memory_budget.h"
 
 namespace raftkv::server {
 

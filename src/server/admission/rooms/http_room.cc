@@ -1,4 +1,4 @@
-#include "server/http/wire/resources.h"
+#include "server/admission/rooms/http_room.h"
 
 #include <algorithm>
 #include <limits>
@@ -22,71 +22,75 @@ constexpr size_t kConnectionsForProbes = 32;
 
 }  // namespace
 
-HttpResources::HttpResources(const HttpLimits& own_limits, const HttpHandler* own_handler)
-    : limits(own_limits),
-      handler(own_handler),
-      threads(std::accumulate(kTurnsAtOnce, kTurnsAtOnce + kKindsWithThreads, size_t{0}), "http"),
-      piece_threads(2, "http-pieces") {
+size_t HttpRoom::Threads() {
+  return std::accumulate(kTurnsAtOnce, kTurnsAtOnce + kKindsWithThreads, size_t{0});
+}
+
+HttpRoom::HttpRoom(const HttpLimits& limits) : limits_(limits) {
   for (const size_t usual : kTurnsAtOnce)
     turns_.emplace_back(usual, [this](uint64_t client) { return MayUseReserve(client); });
-  (void)limits.memory->HasChanged(&seen_budget_);
+  (void)limits_.memory->HasChanged(&seen_budget_);
   FitToBudget();
 }
 
-void HttpResources::FitToBudget() {
+void HttpRoom::FitToBudget() {
   constexpr size_t kListBytes = 2 << 20;
-  const MemoryBudget& memory = *limits.memory;
+  const MemoryBudget& memory = *limits_.memory;
   large_bodies_.Resize(
-      std::clamp<size_t>(memory.ForHttp(limits.large_bodies_bytes) / limits.body_bytes, 2, 64));
+      std::clamp<size_t>(memory.ForHttp(limits_.large_bodies_bytes) / limits_.body_bytes, 2, 64));
   const size_t lists = std::max<size_t>(memory.ForHttp(kUnlimited) / kListBytes, 2);
   for (const HttpWait wait : {HttpWait::kLists, HttpWait::kPages})
     turns(wait).Resize(
-        std::min({kTurnsAtOnce[static_cast<size_t>(wait)], limits.lists_at_once, lists}));
-  unsent_bytes_max_ = memory.ForHttp(limits.unsent_bytes);
+        std::min({kTurnsAtOnce[static_cast<size_t>(wait)], limits_.lists_at_once, lists}));
+  unsent_bytes_max_ = memory.ForHttp(limits_.unsent_bytes);
   PauseIfFull();
 }
 
-HttpResources::Count HttpResources::CountOf(HttpWait wait) {
+HttpRoom::Count HttpRoom::CountOf(HttpWait wait) {
   if (wait == HttpWait::kEvents) return kStreams;
   if (wait == HttpWait::kLeases) return kLeases;
   return wait <= HttpWait::kQuorum ? kProbes : kRequests;
 }
 
-bool HttpResources::AddDelayed() {
-  if (delayed_ >= limits.connections / 2) return false;
+bool HttpRoom::AddDelayed(HttpWait wait) {
+  if (delayed_ >= limits_.connections / 2) {
+    GiveUp(wait);
+    return false;
+  }
   ++delayed_;
   return true;
 }
 
-bool HttpResources::Admit(HttpWait wait, Holder holder) {
+bool HttpRoom::Admit(HttpWait wait, Holder holder) {
   const Count count = CountOf(wait);
   // Clients with few requests may take half of the probes' connections.
   const size_t wanted = busy_.total() + kConnectionsForProbes;
-  if (count != kProbes && wanted >= limits.connections &&
-      !busy_.MayUseReserve(holder, 1, kConnectionsForProbes / 2, wanted - limits.connections)) {
+  const bool has_connection =
+      count == kProbes || wanted < limits_.connections ||
+      busy_.MayUseReserve(holder, 1, kConnectionsForProbes / 2, wanted - limits_.connections);
+  ShareLedger& ledger = counts_[count];
+  const size_t capacity = count == kStreams ? limits_.streams : limits_.requests;
+  if (!has_connection || !ledger.Admits(holder, 1, capacity, ledger.total())) {
+    GiveUp(wait);
     return false;
   }
-  ShareLedger& ledger = counts_[count];
-  if (!ledger.Admits(holder, 1, count == kStreams ? limits.streams : limits.requests,
-                     ledger.total()))
-    return false;
   ledger.Add(holder, 1);
   if (count != kProbes) busy_.Add(holder, 1);
   return true;
 }
 
-void HttpResources::Dismiss(HttpWait wait, Holder holder) {
+void HttpRoom::Dismiss(HttpWait wait, Holder holder) {
   counts_[CountOf(wait)].Remove(holder, 1);
   if (CountOf(wait) != kProbes) busy_.Remove(holder, 1);
 }
 
-void HttpResources::NoteRefusal(HttpWait wait) const {
+void HttpRoom::GiveUp(HttpWait wait) const {
   const Count count = CountOf(wait);
-  limits.memory->refusals().Note(count == kStreams ? Limit::kHttpStreams : Limit::kHttpRequests,
-                                 counts_[count].Culprit());
+  limits_.memory->refusals().Note(count == kStreams ? Limit::kHttpStreams : Limit::kHttpRequests,
+                                  counts_[count].Culprit());
 }
 
-void HttpResources::ChangeUnsent(Holder holder, size_t before, size_t after, bool is_from_reserve) {
+void HttpRoom::ChangeUnsent(Holder holder, size_t before, size_t after, bool is_from_reserve) {
   if (before == after) return;
   unsent_.Add({holder.client}, after);
   unsent_.Remove({holder.client}, before);
@@ -94,27 +98,21 @@ void HttpResources::ChangeUnsent(Holder holder, size_t before, size_t after, boo
   PauseIfFull();
 }
 
-bool HttpResources::MayUseReserve(uint64_t client) const {
+bool HttpRoom::MayUseReserve(uint64_t client) const {
   return unsent_.MayUseReserve({client}, kUnmadeAnswerBytes,
                                ShareLedger::ReserveFor(unsent_bytes_max_), unsent_from_reserve_);
 }
 
-void HttpResources::PauseIfFull() {
+void HttpRoom::PauseIfFull() {
   const bool was_full = std::exchange(is_full_, unsent_.total() > unsent_bytes_max_);
   if (!was_full && !is_full_) return;
   for (const HttpWait wait : kKindsWithData) turns(wait).Pause(is_full_);
 }
 
-bool HttpResources::has_waiting_for_memory() {
+bool HttpRoom::has_waiting_for_memory() {
   return is_full_ && std::ranges::any_of(kKindsWithData, [this](HttpWait wait) {
            return turns(wait).has_waiting();
          });
-}
-
-HttpAnswer HttpResources::Refuse(const HttpRequest& head, const HttpRefusal& refusal) const {
-  HttpAnswer answer = JsonAnswer(refusal.status, handler->RefusalBody(head, refusal));
-  answer.head->fields += handler->HeadersFor(head);
-  return answer;
 }
 
 }  // namespace raftkv::server

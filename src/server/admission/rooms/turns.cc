@@ -1,4 +1,4 @@
-#include "server/http/wire/turns.h"
+#include "server/admission/rooms/turns.h"
 
 #include <utility>
 

@@ -1,4 +1,4 @@
-#include "common/shares/refusals.h"
+#include "server/admission/rooms/refusals.h"
 
 #include "common/etcd_errors.h"
 

@@ -1,4 +1,4 @@
-#include "common/machine/memory_budget.h"
+#include "server/admission/rooms/memory_budget.h"
 
 namespace raftkv {
 

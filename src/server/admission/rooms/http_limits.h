@@ -4,7 +4,7 @@
 #include <chrono>
 #include <cstddef>
 
-#include "common/machine/memory_budget.h"
+#include "server/admission/rooms/memory_budget.h"
 
 namespace raftkv::server {
 

@@ -1,4 +1,4 @@
-#include "server/net/connection_shares.h"
+#include "server/admission/rooms/connection_shares.h"
 
 #include <gtest/gtest.h>
 
@@ -6,8 +6,6 @@
 
 namespace raftkv::server {
 namespace {
-
-using rpc::ConnectionUse;
 
 class ConnectionSharesTest : public testing::Test {
  protected:

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "common/machine/memory_budget.h"
+#include "server/admission/rooms/memory_budget.h"
 
 namespace raftkv {
 

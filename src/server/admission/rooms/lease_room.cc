@@ -1,4 +1,4 @@
-#include "server/admission/lease_room.h"
+#include "server/admission/rooms/lease_room.h"
 
 #include <utility>
 

@@ -1,10 +1,10 @@
-#include "common/machine/memory_budget.h"
+#include "server/admission/rooms/memory_budget.h"
 
 #include <gtest/gtest.h>
 
 #include "common/machine/buffer_pool.h"
-#include "common/machine/memory_hold.h"
 #include "common/machine/memory_plan.h"
+#include "server/admission/rooms/memory_hold.h"
 
 namespace raftkv {
 namespace {

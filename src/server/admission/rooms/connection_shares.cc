@@ -1,4 +1,4 @@
-#include "server/net/connection_shares.h"
+#include "server/admission/rooms/connection_shares.h"
 
 #include <algorithm>
 #include <optional>
@@ -9,6 +9,13 @@ namespace {
 
 // A flood of new connections must not cost time for each of the old ones.
 constexpr size_t kConnectionsComparedMax = 1024;
+
+// Together with kClosingMax, fewer than the descriptors that are kept for other members.
+constexpr size_t kDescriptorGuestsMax = 24;
+
+size_t MemoryGuestsMax(const MemoryBudget& budget) {
+  return std::clamp<size_t>(budget.limit_bytes() / 64 / kHandshakeBytes, 8, 256);
+}
 
 }  // namespace
 
@@ -44,6 +51,31 @@ void ConnectionShares::Rename(Entry* entry, uint64_t client_key) {
   if (is_resident) Remove(entry);
   entry->client_key = client_key;
   if (is_resident) AddResident(entry);
+}
+
+ConnectionShares::Losers ConnectionShares::Place(Entry* entry, bool lacks_descriptor,
+                                                 size_t closing, const MemoryBudget& budget) {
+  Losers losers;
+  const bool may_close = !lacks_descriptor || closing < kClosingMax;
+  if (may_close) losers.residents = MakeRoomFor(entry, entry->lacked_memory ? entry->bytes : 0);
+  if (entry->standing == Entry::Standing::kResident) return losers;
+  if (!may_close || (lacks_descriptor && !takes_used_)) {
+    NoteRefusal(budget);
+    return losers;
+  }
+  size_t guests_max = lacks_descriptor ? kDescriptorGuestsMax : SIZE_MAX;
+  if (entry->lacked_memory) guests_max = std::min(guests_max, MemoryGuestsMax(budget));
+  if (guests_.size() >= guests_max) {
+    losers.guest = FirstGuestToGo();
+    Remove(losers.guest);
+    NoteRefusal(budget);
+  }
+  AddGuest(entry);
+  return losers;
+}
+
+void ConnectionShares::NoteRefusal(const MemoryBudget& budget) const {
+  budget.refusals().Note(Limit::kConnections, by_client_.Culprit());
 }
 
 std::vector<ConnectionShares::Entry*> ConnectionShares::MakeRoomFor(Entry* entry, uint64_t bytes) {
@@ -109,7 +141,7 @@ ConnectionShares::Entry* ConnectionShares::LongestExpendable() const {
 bool ConnectionShares::IsExpendable(const Entry& entry) const {
   // New connections must not replace each other before they have been served.
   constexpr uint64_t kArrivalsSinceMin = 8;
-  return entry.usage->state() == rpc::ConnectionUse::kExpendable &&
+  return entry.usage->state() == ConnectionUse::kExpendable &&
          entry.usage->last_call() + kArrivalsSinceMin <= arrivals_.load(std::memory_order_relaxed);
 }
 

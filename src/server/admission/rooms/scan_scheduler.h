@@ -21,7 +21,6 @@
 #include "common/machine/thresholds.h"
 #include "common/shares/share_ledger.h"
 #include "common/status.h"
-#include "store/mvcc/mvcc_view.h"
 
 namespace raftkv::server {
 
@@ -72,31 +71,9 @@ struct ScanStats {
   uint64_t slices = 0;  // since the start
   uint64_t begun_again = 0;
   uint64_t refused = 0;
-  // ReadLanes adds these two.
+  // ScanRoom adds this one, and ReadLanes the next.
   int64_t last_too_large_s = 0;  // when a read was last refused for its size, in Unix time
   uint64_t spilled_bytes = 0;
-};
-
-// Cuts the work of one scan into slices.
-class SliceMeter {
- public:
-  explicit SliceMeter(const ScanLimits& limits)
-      : keys_(limits.slice_keys), bytes_(limits.slice_bytes) {}
-
-  // Returns whether `work` fills the current slice, and if so begins the next one.
-  bool EndsSlice(const store::ScanWork& work) {
-    if (work.keys < begin_.keys + keys_ && work.bytes < begin_.bytes + bytes_ &&
-        work.kept < begin_.kept + bytes_) {
-      return false;
-    }
-    begin_ = work;
-    return true;
-  }
-
- private:
-  const size_t keys_;
-  const size_t bytes_;
-  store::ScanWork begin_;
 };
 
 // Not thread-safe. After any change, call NextTurn until it returns nothing.
@@ -147,6 +124,9 @@ class ScanScheduler {
   uint64_t Culprit() const { return (waiting_.total() > 0 ? waiting_ : memory_).Culprit(); }
 
   const ScanStats& stats() const { return stats_; }
+
+ protected:
+  ScanStats stats_;
 
  private:
   enum Kind : uint8_t { kShort, kLong };
@@ -209,7 +189,6 @@ class ScanScheduler {
   ScanId last_scan_ = 0;
   uint64_t last_ticket_ = 0;
   size_t lent_bytes_ = 0;
-  ScanStats stats_;
 };
 
 }  // namespace raftkv::server

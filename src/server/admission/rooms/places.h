@@ -1,0 +1,46 @@
+// Admits only so many calls of one kind at a time, where each keeps a thread busy or waits for one.
+#pragma once
+
+#include <cstddef>
+#include <string_view>
+
+#include "common/machine/mutex.h"
+#include "common/shares/share_ledger.h"
+#include "common/status.h"
+#include "server/admission/rooms/refusals.h"
+
+namespace raftkv::server {
+
+// Thread-safe.
+class Places {
+ public:
+  struct Kind {
+    Limit limit;
+    size_t count;
+    std::string_view plural;  // for the error; "": it is etcd's "too many requests"
+  };
+  // These two take as long as a client or a disk likes, so most of the administrative threads are
+  // kept for other calls. A backup also keeps files open, and old ones from being deleted.
+  static constexpr Kind kBackups{Limit::kMaintenance, 2, "backups"};
+  static constexpr Kind kDefragmentations{Limit::kMaintenance, 2, "defragmentations"};
+  static constexpr Kind kHashes{Limit::kMaintenance, 64, "hashes"};
+  // About a minute of work: clients that wait longer have given up.
+  static constexpr Kind kPasswords{Limit::kLogins, 2000, ""};
+  // Logins with the same password share a comparison, but each takes memory.
+  static constexpr Kind kLogins{Limit::kLogins, 50'000, ""};
+  static constexpr Kind kSurveys{Limit::kSurveys, 36, ""};
+
+  Places(const Kind& kind, Refusals* refusals) : kind_(kind), refusals_(refusals) {}
+
+  // If this returns OK, call Leave when the work has ended.
+  Status Enter(Holder holder);
+  void Leave(Holder holder);
+
+ private:
+  const Kind kind_;
+  Refusals* const refusals_;
+  Mutex mutex_;
+  ShareLedger taken_ RAFTKV_GUARDED_BY(mutex_);
+};
+
+}  // namespace raftkv::server
