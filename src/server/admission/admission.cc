@@ -67,11 +67,11 @@ uint64_t Admission::RoomForDeletion() const {
   return std::max(memory_->pool_bytes(), memory_->HeadroomBytes());
 }
 
-void Admission::OnApplied(const Status& result) const {
+void Admission::NoteIfTooManySessions(const Status& result) const {
   if (result.reason() == Reason::kTooManySessions) refusals().Note(Limit::kSessions, /*holder=*/0);
 }
 
-void Admission::OnDiskWork(const Status& result) const {
+void Admission::NoteIfNoSpace(const Status& result) const {
   if (result.code() == Code::kResourceExhausted) refusals().Note(Limit::kSpace, /*holder=*/0);
 }
 

@@ -81,10 +81,10 @@ class Admission {
   Status Admit(const Growth& growth, Holder holder);
   // Returns how much memory one deletion may take while it can't be applied in slices.
   uint64_t RoomForDeletion() const;
-  // Only the store knows these two limits: all members must agree on the sessions, and what a deletion
-  // or a backup needs of the disk shows as it is measured. So its results are reported here.
-  void OnApplied(const Status& result) const;
-  void OnDiskWork(const Status& result) const;
+  // The store decides on sessions, because all members must agree on them. It also finds out whether a
+  // deletion or a backup fits the disk. These two note a refusal if its result is one.
+  void NoteIfTooManySessions(const Status& result) const;
+  void NoteIfNoSpace(const Status& result) const;
   QuotaLedger& quotas() { return quotas_; }
 
   // --- Large responses. Those of scans are counted in rooms/scan_room.h. ---

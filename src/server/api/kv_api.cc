@@ -54,7 +54,7 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
         if (HasMemberWithoutSlices(*store_))
           limits.memory_max = path_->admission()->RoomForDeletion();
         Status checked = store_->CheckDeletes(*shared, may_go_on, limits);
-        path_->admission()->OnDiskWork(checked);
+        path_->admission()->NoteIfNoSpace(checked);
         return checked;
       },
       [this, type, shared, context, done = std::move(done)](const Status& checked) {

@@ -182,7 +182,7 @@ void MaintenanceApi::Snapshot(const etcdserverpb::SnapshotRequest& request, Hold
                      done = std::move(done)](bool is_confirmed) {
     raftkv::Status status = parts_.store->NoteDamage(SendBackup(request, is_confirmed, write));
     backups_.Leave(holder);
-    parts_.path->admission()->OnDiskWork(status);
+    parts_.path->admission()->NoteIfNoSpace(status);
     if (!status.ok())
       LogEvent(EventKind::kBackup, LogLevel::kWarning, "a backup was not finished: {}",
                status.message());

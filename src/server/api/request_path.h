@@ -190,7 +190,7 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
     if (trace != nullptr && result.committed_at != CallTrace::Clock::time_point())
       trace->Enter(Phase::kApply, result.committed_at);
     if (!result.status.ok()) {
-      admission_->OnApplied(result.status);
+      admission_->NoteIfTooManySessions(result.status);
       done(std::move(result.status), {});
       return;
     }

@@ -71,7 +71,8 @@ class Logins {
  private:
   using Verdict = std::function<void(Status)>;
 
-  // Runs `work` on one of the workers, for which clients take turns; refuses with ErrTooManyRequests or ErrStopped.
+  // Runs `work` on one of the workers, for which clients take turns. Refuses with
+  // ErrTooManyRequests or ErrStopped.
   template <typename T>
   void Post(Holder holder, std::function<StatusOr<T>()> work, Done<T> done);
   const std::string& DummyHash();

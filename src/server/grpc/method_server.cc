@@ -175,7 +175,7 @@ class MethodServer::UnaryCall final : public RequestCall {
     if (stream_ == nullptr || !stream_->room().HasBorrowed(stream_->unsent_bytes())) return;
     memory_timer_ =
         loop_->SetTimer(rpc::EventLoop::Clock::now() + std::chrono::milliseconds(20), [this] {
-          if (stream_ == nullptr || !stream_->room().CallsBack(context.holder()))
+          if (stream_ == nullptr || !stream_->room().MustCancel(context.holder()))
             return WatchBorrowedMemory();
           LogWarning(
               "cancelled a large answer that its client had not read yet, because memory is short; "

@@ -36,6 +36,7 @@ ConnectionRoom::Tenant::Tenant(std::shared_ptr<ConnectionRoom> room, ConnectionL
       memory_(limit->memory(), MemoryBudget::kClients) {
   owner_.host = WithoutPort(rpc::AddressOf(socket));
   usage = &use;
+  port = limit;
   host_key = client_key = ClientKey({}, {}, owner_.host);
 }
 
@@ -94,7 +95,7 @@ void ConnectionRoom::Tenant::ReportFullServer(bool is_refused) {
   ++room_->at_limit_;
   Notices notices;
   const MutexLock lock(&room_->mutex_);
-  if (is_refused) room_->shares_.NoteRefusal(*limit_->memory());
+  if (is_refused) room_->shares_.NoteFullPort(*this, *limit_->memory());
   if (!room_->log_pauses_.Over("full server")) return;
   notices.lines.push_back("HTTP has as many connections as it may, so idle ones are closed" +
                           room_->DescribeLargest());

@@ -40,8 +40,8 @@ class BackupTransfers {
                   const MemoryBudget* memory = StandaloneBudget());
 
   // Gives a backup to `write`, which returns kCancelled if the client has gone. The caller runs at
-  // most as many of these calls at a time as Places::kBackups admits. A request to resume gets kUnavailable while the
-  // backup's former transfer has not ended, and kNotFound if the backup is gone.
+  // most as many of these calls at a time as Places::kBackups admits. A request to resume gets
+  // kUnavailable while the backup's former transfer has not ended, and kNotFound if the backup is gone.
   Status Send(const BackupRequest& request, const WriteBackupPiece& write);
 
   // Returns whether a backup is kept whose transfer broke before `time`. Never waits for the disk.

@@ -83,6 +83,10 @@ def test_a_full_port_for_metrics_refuses_at_a_named_limit(make_cluster):
     node.start(listen_http_urls=None, listen_metrics_urls=f"http://127.0.0.1:{node.http_port}")
     node.wait_for_log("ready to serve")
     with contextlib.ExitStack() as connections:
+        for _ in range(100):  # these are at another port, and so not to blame
+            connections.enter_context(
+                socket.create_connection(("127.0.0.1", node.client_port), source_address=("127.0.0.2", 0)))
+
         def leave_responses_unread():
             connection = connections.enter_context(socket.socket())
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
@@ -96,7 +100,7 @@ def test_a_full_port_for_metrics_refuses_at_a_named_limit(make_cluster):
 
 
 def test_a_login_overtakes_a_flood_of_wrong_passwords(make_cluster):
-    node = make_cluster(1, bcrypt_cost=10).start().nodes[0]
+    node = make_cluster(1, bcrypt_cost=12).start().nodes[0]
     auth.enable(node.client)
     with node.connect() as careless, node.connect() as other:
         log_in = rpc.AuthStub(careless.channel).Authenticate

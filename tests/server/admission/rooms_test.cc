@@ -82,6 +82,25 @@ TEST_F(RoomsTest, HttpStreamsAreCountedApartFromRequests) {
   ExpectOnlyRefusal(Limit::kHttpStreams, kGreedy.client);
 }
 
+TEST_F(RoomsTest, AnUnreadHttpResponseIsCutOnlyForAWaitingRequest) {
+  HttpRoom room({.unsent_bytes = 1000, .memory = &budget_});
+  room.ChangeUnsent(kGreedy, 0, 2000, /*is_from_reserve=*/false);
+  EXPECT_FALSE(room.MustCutResponse(kGreedy));
+  const auto waiting = room.turns(HttpWait::kKeys).Ask([] {}, kGreedy);
+  EXPECT_TRUE(room.MustCutResponse(kGreedy));
+  ExpectOnlyRefusal(Limit::kBufferMemory, kGreedy.client);
+}
+
+TEST_F(RoomsTest, ASlowHttpBodyIsCutOnlyForAWaitingOne) {
+  HttpRoom room({.large_bodies_bytes = 0, .memory = &budget_});  // leaves two turns
+  const auto ask = [&room] { return room.large_bodies().Ask([] {}, kGreedy); };
+  const auto taken = {ask(), ask()};
+  EXPECT_FALSE(room.MustCutBody(kGreedy));
+  const auto waiting = ask();
+  EXPECT_TRUE(room.MustCutBody(kGreedy));
+  ExpectOnlyRefusal(Limit::kBufferMemory, kGreedy.client);
+}
+
 TEST_F(RoomsTest, OnlySoManyScansWait) {
   ScanRoom room({.waiting_max = 2}, &budget_);
   for (int i = 0; i < 2; ++i) ASSERT_TRUE(room.Admit(kGreedy, /*may_refuse=*/true).ok());
@@ -105,11 +124,11 @@ TEST_F(RoomsTest, AFullLogStillTakesSmallWrites) {
   EXPECT_FALSE(room.IsTooLarge(MemoryBudget::kSmallBytes, 2 << 20));
 }
 
-TEST_F(RoomsTest, AResponseOnBorrowedMemoryIsCalledBackByName) {
+TEST_F(RoomsTest, AResponseOnBorrowedMemoryIsCancelledWhenThatIsShort) {
   const BufferRoom room{.memory = &budget_};
-  EXPECT_FALSE(room.CallsBack(kGreedy));
+  EXPECT_FALSE(room.MustCancel(kGreedy));
   held_bytes_ = kLimitBytes;
-  EXPECT_TRUE(room.CallsBack(kGreedy));
+  EXPECT_TRUE(room.MustCancel(kGreedy));
   ExpectOnlyRefusal(Limit::kResponseMemory, kGreedy.client);
 }
 

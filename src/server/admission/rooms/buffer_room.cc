@@ -20,7 +20,7 @@ bool BufferRoom::Admit(MemoryHold* buffers, size_t bytes, Holder holder) const {
   return fits;
 }
 
-bool BufferRoom::CallsBack(Holder holder) const {
+bool BufferRoom::MustCancel(Holder holder) const {
   if (!memory->IsShort()) return false;
   memory->refusals().Note(Limit::kResponseMemory, holder.client);
   return true;

@@ -25,7 +25,7 @@ struct BufferRoom {
   // A response that is larger than the pool lives on what the caches don't use yet.
   bool HasBorrowed(size_t unsent_bytes) const { return unsent_bytes > memory->pool_bytes(); }
   // Returns whether such a response must be cancelled now, and if so notes a refusal.
-  bool CallsBack(Holder holder) const;
+  bool MustCancel(Holder holder) const;
   // The spare buffers that make a few clients fast would take ten times what is counted for each.
   bool MayKeepSpares() const {
     return memory->used(MemoryBudget::kClients) < memory->limit_bytes() / 256;

@@ -25,6 +25,7 @@ void ConnectionShares::AddResident(Entry* entry) {
   entry->place = list.insert(list.end(), entry);
   entry->standing = Entry::Standing::kResident;
   by_client_.Add({.client = entry->client_key}, 1);
+  by_port_[entry->port].Add({.client = entry->client_key}, 1);
   by_host_.Add({entry->host_key, entry->client_key}, 1);
 }
 
@@ -42,6 +43,7 @@ void ConnectionShares::Remove(Entry* entry) {
   list->second.erase(entry->place);
   if (list->second.empty()) lists_.erase(list);
   by_client_.Remove({.client = entry->client_key}, 1);
+  by_port_[entry->port].Remove({.client = entry->client_key}, 1);
   by_host_.Remove({entry->host_key, entry->client_key}, 1);
 }
 
@@ -76,6 +78,10 @@ ConnectionShares::Losers ConnectionShares::Place(Entry* entry, bool lacks_descri
 
 void ConnectionShares::NoteRefusal(const MemoryBudget& budget) const {
   budget.refusals().Note(Limit::kConnections, by_client_.Culprit());
+}
+
+void ConnectionShares::NoteFullPort(const Entry& entry, const MemoryBudget& budget) {
+  budget.refusals().Note(Limit::kConnections, by_port_[entry.port].Culprit());
 }
 
 std::vector<ConnectionShares::Entry*> ConnectionShares::MakeRoomFor(Entry* entry, uint64_t bytes) {

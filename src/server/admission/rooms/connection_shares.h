@@ -43,6 +43,7 @@ class ConnectionShares {
     enum class Standing : uint8_t { kNone, kResident, kGuest };
 
     const ConnectionUse* usage = nullptr;
+    const void* port = nullptr;  // stands for the ports that have a limit in common
     uint64_t host_key = 0;       // a ClientKey
     uint64_t client_key = 0;     // equals host_key until more is known; change it with Rename
     uint64_t bytes = 0;          // the memory that it counts as
@@ -73,6 +74,8 @@ class ConnectionShares {
   Losers Place(Entry* entry, bool lacks_descriptor, size_t closing, const MemoryBudget& budget);
   // Notes that a connection is closed for lack of room, and who holds the most.
   void NoteRefusal(const MemoryBudget& budget) const;
+  // Does the same for one that has met the limit of its own port.
+  void NoteFullPort(const Entry& entry, const MemoryBudget& budget);
 
   // Chooses at least one resident to close, and as many as have `bytes` together, and removes them.
   // If they suffice, `entry` becomes a resident.
@@ -95,9 +98,10 @@ class ConnectionShares {
 
   const bool takes_used_;
   std::atomic<uint64_t> arrivals_{0};
-  // These three have only residents.
+  // These four have only residents.
   ShareLedger by_client_;
   ShareLedger by_host_;                                    // and within each host, by client
+  std::unordered_map<const void*, ShareLedger> by_port_;   // and within each port, by client
   std::unordered_map<uint64_t, std::list<Entry*>> lists_;  // by client
   std::list<Entry*> guests_;                               // the oldest first
 };

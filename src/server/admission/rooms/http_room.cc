@@ -109,10 +109,17 @@ void HttpRoom::PauseIfFull() {
   for (const HttpWait wait : kKindsWithData) turns(wait).Pause(is_full_);
 }
 
-bool HttpRoom::has_waiting_for_memory() {
-  return is_full_ && std::ranges::any_of(kKindsWithData, [this](HttpWait wait) {
-           return turns(wait).has_waiting();
-         });
+bool HttpRoom::MustCutResponse(Holder holder) {
+  const auto has_waiting = [this](HttpWait wait) { return turns(wait).has_waiting(); };
+  if (!is_full_ || std::ranges::none_of(kKindsWithData, has_waiting)) return false;
+  limits_.memory->refusals().Note(Limit::kBufferMemory, holder.client);
+  return true;
+}
+
+bool HttpRoom::MustCutBody(Holder holder) const {
+  if (!large_bodies_.has_waiting()) return false;
+  limits_.memory->refusals().Note(Limit::kBufferMemory, holder.client);
+  return true;
 }
 
 }  // namespace raftkv::server

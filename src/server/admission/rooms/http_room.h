@@ -59,7 +59,11 @@ class HttpRoom {
   void ChangeUnsent(Holder holder, size_t before, size_t after, bool is_from_reserve);
   // An answer that is begun during such a pause counts as this much until it is made.
   static constexpr size_t kUnmadeAnswerBytes = 64 << 10;
-  bool has_waiting_for_memory();
+  // Returns whether a response that its client does not read must end, because others wait for its
+  // memory. If so, it notes a refusal.
+  bool MustCutResponse(Holder holder);
+  // Does the same for a large body that arrives slowly.
+  bool MustCutBody(Holder holder) const;
 
  private:
   enum Count { kProbes, kRequests, kLeases, kStreams, kCounts };

@@ -16,11 +16,11 @@ class Places {
  public:
   struct Kind {
     Limit limit;
-    size_t count;
+    size_t count;             // clients that hold few may have an eighth more
     std::string_view plural;  // for the error; "": it is etcd's "too many requests"
   };
-  // These two take as long as a client or a disk likes, so most of the administrative threads are
-  // kept for other calls. A backup also keeps files open, and old ones from being deleted.
+  // Backups and defragmentations take as long as a client or a disk likes, so most administrative
+  // threads are kept for other calls. A backup also keeps files open, and old ones from being deleted.
   static constexpr Kind kBackups{Limit::kMaintenance, 2, "backups"};
   static constexpr Kind kDefragmentations{Limit::kMaintenance, 2, "defragmentations"};
   static constexpr Kind kHashes{Limit::kMaintenance, 64, "hashes"};

@@ -11,8 +11,7 @@
 
 namespace raftkv::server {
 
-// Not thread-safe, except where a function says so. Those measure the process, which should not happen
-// under a lock.
+// Not thread-safe, except where a function says so.
 class ScanRoom : public ScanScheduler {
  public:
   ScanRoom(const ScanLimits& limits, MemoryBudget* budget)
@@ -25,7 +24,8 @@ class ScanRoom : public ScanScheduler {
 
   // Returns from what size on a response goes to a file. Thread-safe.
   size_t spill_bytes() const;
-  // Returns whether RocksDB has taken the memory behind the pool, which may seem free. Thread-safe.
+  // Returns whether RocksDB has taken the memory behind the pool, which may seem free. Thread-safe. It
+  // measures the process, so call it without a lock.
   bool LacksMemory() const { return budget_->SpareBytes() < budget_->pool_bytes() / 4; }
   // Returns whether a response goes to a file whatever its size, while `files` are in use.
   bool MustSpill(Holder holder, bool lacks_memory, int files) const;

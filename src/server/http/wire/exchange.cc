@@ -197,7 +197,7 @@ void Exchange::OnDeadline() {
     sends_heartbeat_ = true;
     Send({.body = std::move(heartbeat), .end = HttpAnswer::End::kMore});
   } else if (rpc::EventLoop::Clock::now() - sent_at_ >= limits.answer ||
-             (unsent_bytes_ > 0 && resources_->room.has_waiting_for_memory())) {
+             (unsent_bytes_ > 0 && resources_->room.MustCutResponse(holder_))) {
     sink_->Abort();
   } else {
     deadline_.SetIn(limits.patience / 4);

@@ -236,7 +236,7 @@ void Http1Connection::OnDeadline() {
   if (state_ == State::kBody && rpc::EventLoop::Clock::now() < current_.body_deadline) {
     const size_t size = reader_.request().body.size();
     const bool is_slow = size - std::exchange(current_.body_bytes_seen, size) < kBodyProgressMin;
-    if (!is_slow || !current_.body_ticket || !resources_->room.large_bodies().has_waiting()) {
+    if (!is_slow || !current_.body_ticket || !resources_->room.MustCutBody(origin_.holder())) {
       return deadline_.SetIn(limits.patience);
     }
   }
