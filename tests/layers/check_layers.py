@@ -148,7 +148,7 @@ SLEEP = re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep|sleep)\s*\(")
 # A reader of one table file may make its own iterator: it can't drop an error between tables.
 RAW_ITERATOR = re.compile(r"(?<!reader\.)\bNewIterators?\s*\(")
 ITERATOR_HOME = "src/store/engine/iterator.cc"
-# Asking the memory budget what fits, and noting a refusal. The keeper sizes the caches, and admits nobody.
+# Matches code that asks the memory budget what fits, or notes a refusal. The keeper asks only to size the caches.
 DECIDES_ON_ROOM = re.compile(
     r"[.>](SpareBytes|HeadroomBytes|IsShort|RoomFor|TryTake|TakeReserve)\(|\(Limit::\w+,|\brefusals\(\)\.(Note|Refuse)")
 DECIDERS = ("src/server/admission/", "src/server/node/memory_keeper.cc")

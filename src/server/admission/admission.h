@@ -6,9 +6,9 @@
 // - room for what it adds: on the disk, under the quotas, and in memory for leases and users;
 // - a fair share of the requests in progress (request_shares.h).
 //
-// What is not held by one call has a room of its own in rooms/: connections and their buffers, scans,
-// watches, HTTP's requests, the log, and places for logins and maintenance. The thread that owns such
-// things asks its room, so that the loops share no lock. All draw on one budget (rooms/memory_budget.h).
+// The classes in rooms/ limit the other resources: connections and their buffers, scans, watches, HTTP
+// requests, the log, logins and maintenance. Each part of the server owns the room for its resource,
+// so that the event loops share no lock. They all use one budget (rooms/memory_budget.h).
 //
 // Each refusal is noted under the name of its limit (rooms/refusals.h), and only this folder may note
 // one. Nothing here has a thread or a clock of its own, so the simulator can run it.
@@ -82,12 +82,12 @@ class Admission {
   // Returns how much memory one deletion may take while it can't be applied in slices.
   uint64_t RoomForDeletion() const;
   // The store decides on sessions, because all members must agree on them. It also finds out whether a
-  // deletion or a backup fits the disk. These two note a refusal if its result is one.
+  // deletion or a backup fits the disk. These two count a refusal if `result` is such an error.
   void NoteIfTooManySessions(const Status& result) const;
   void NoteIfNoSpace(const Status& result) const;
   QuotaLedger& quotas() { return quotas_; }
 
-  // --- Large responses. Those of scans are counted in rooms/scan_room.h. ---
+  // --- Large messages. The responses of scans are counted in rooms/scan_room.h. ---
 
   // A WebSocket has no flow control, so its requests pile up if its client does not read.
   Status AdmitUnreadRequests(size_t bytes, Holder holder) const;

@@ -114,7 +114,7 @@ class ReadLanes {
   struct ScanThread {
     std::optional<ScanId> turn;  // the scan that it may run now
     std::condition_variable wake;
-    Status refusal;  // once it has waited too long for memory
+    Status refusal;  // is set once it has waited too long for memory
   };
   struct Scan {
     Job job;

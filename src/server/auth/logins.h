@@ -89,8 +89,8 @@ class Logins {
   std::once_flag dummy_made_;
   std::string dummy_hash_;  // the hash of nobody's password; made when it is first needed
   std::atomic<uint64_t> comparisons_{0};
-  Places passwords_;  // that are being hashed or compared, or wait for that
-  Places logins_;     // in pending_
+  Places passwords_;  // counts those that wait for a worker or have one
+  Places logins_;     // counts the callbacks in pending_
   std::atomic<bool> stopped_{false};
 
   // A question is an HMAC, made with own_key_, of a password and the hash to compare it with.

@@ -174,8 +174,7 @@ void ConnectionRoom::Rename(Tenant* tenant, Notices* notices) {
   shares_.Rename(tenant, key);
   // The guest may turn out to be another client than the one that fills its address's share.
   if (tenant->standing == Tenant::Standing::kGuest)
-    Displace(shares_.MakeRoomFor(tenant, tenant->lacked_memory ? tenant->bytes : 0), tenant,
-             notices);
+    Displace(shares_.MakeRoomFor(tenant, tenant->missing_bytes()), tenant, notices);
 }
 
 // Only the socket's owner may close it. A reset makes it do so, whichever thread and protocol it has.

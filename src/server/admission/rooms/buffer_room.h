@@ -8,7 +8,7 @@
 
 namespace raftkv {
 
-// Holds the buffers of one port, whose connections are spread over event loops. Thread-safe.
+// Counts the buffers of one port, whose connections are spread over event loops. Thread-safe.
 struct BufferRoom {
   void Count(size_t before, size_t after) {
     buffered_bytes.fetch_add(after - before, std::memory_order_relaxed);
@@ -22,11 +22,13 @@ struct BufferRoom {
     memory->refusals().Note(Limit::kBufferMemory, holder.client);
   }
 
-  // A response that is larger than the pool lives on what the caches don't use yet.
+  // Returns whether a response is larger than the pool. It then borrows memory that the caches don't
+  // use yet.
   bool HasBorrowed(size_t unsent_bytes) const { return unsent_bytes > memory->pool_bytes(); }
   // Returns whether such a response must be cancelled now, and if so notes a refusal.
   bool MustCancel(Holder holder) const;
-  // The spare buffers that make a few clients fast would take ten times what is counted for each.
+  // Returns whether connections may keep empty buffers for speed. Those take ten times what is counted
+  // for a connection, so this is true only while there are few clients.
   bool MayKeepSpares() const {
     return memory->used(MemoryBudget::kClients) < memory->limit_bytes() / 256;
   }

@@ -10,7 +10,7 @@ namespace {
 // A flood of new connections must not cost time for each of the old ones.
 constexpr size_t kConnectionsComparedMax = 1024;
 
-// Together with kClosingMax, fewer than the descriptors that are kept for other members.
+// This plus kClosingMax must stay below the number of descriptors that are kept for other members.
 constexpr size_t kDescriptorGuestsMax = 24;
 
 size_t MemoryGuestsMax(const MemoryBudget& budget) {
@@ -59,7 +59,7 @@ ConnectionShares::Losers ConnectionShares::Place(Entry* entry, bool lacks_descri
                                                  size_t closing, const MemoryBudget& budget) {
   Losers losers;
   const bool may_close = !lacks_descriptor || closing < kClosingMax;
-  if (may_close) losers.residents = MakeRoomFor(entry, entry->lacked_memory ? entry->bytes : 0);
+  if (may_close) losers.residents = MakeRoomFor(entry, entry->missing_bytes());
   if (entry->standing == Entry::Standing::kResident) return losers;
   if (!may_close || (lacks_descriptor && !takes_used_)) {
     NoteRefusal(budget);

@@ -43,13 +43,16 @@ class ConnectionShares {
     enum class Standing : uint8_t { kNone, kResident, kGuest };
 
     const ConnectionUse* usage = nullptr;
-    const void* port = nullptr;  // stands for the ports that have a limit in common
+    const void* port = nullptr;  // is equal for connections under the same limit
     uint64_t host_key = 0;       // a ClientKey
     uint64_t client_key = 0;     // equals host_key until more is known; change it with Rename
     uint64_t bytes = 0;          // the memory that it counts as
     bool lacked_memory = false;  // when it came
     Standing standing = Standing::kNone;
     std::list<Entry*>::iterator place;
+
+    // Returns how much memory other connections must free before this one can stay.
+    uint64_t missing_bytes() const { return lacked_memory ? bytes : 0; }
   };
 
   // Without `takes_used`, only expendable connections are closed.
@@ -65,12 +68,13 @@ class ConnectionShares {
   void Remove(Entry* entry);
   void Rename(Entry* entry, uint64_t client_key);
 
-  // Finds a place for a connection that lacks memory or a descriptor, while `closing` others are being
-  // closed. Its standing shows whether it got one. Notes each refusal in `budget`.
+  // Lists the connections that must be closed for a new one.
   struct Losers {
     std::vector<Entry*> residents;
     Entry* guest = nullptr;
   };
+  // Finds a place for a connection that lacks memory or a descriptor, while `closing` others are being
+  // closed. Its standing shows whether it got one. Notes each refusal in `budget`.
   Losers Place(Entry* entry, bool lacks_descriptor, size_t closing, const MemoryBudget& budget);
   // Notes that a connection is closed for lack of room, and who holds the most.
   void NoteRefusal(const MemoryBudget& budget) const;

@@ -24,7 +24,7 @@ class LogRoom {
   bool IsTooLarge(size_t command_bytes, uint64_t held_bytes) const {
     return command_bytes > MemoryBudget::kSmallBytes && held_bytes > share_;
   }
-  // Returns the error for a write of this member's client for which the leader's log had no room.
+  // Notes that the leader's log had no room for a client's write, and returns the error.
   Status Refuse() const { return budget_->refusals().Refuse(Limit::kLog, budget_->Culprit()); }
 
  private:

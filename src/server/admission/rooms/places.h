@@ -1,4 +1,4 @@
-// Admits only so many calls of one kind at a time, where each keeps a thread busy or waits for one.
+// Limits how many calls of one kind are in progress. It is for calls that need a worker thread.
 #pragma once
 
 #include <cstddef>
@@ -17,14 +17,14 @@ class Places {
   struct Kind {
     Limit limit;
     size_t count;             // clients that hold few may have an eighth more
-    std::string_view plural;  // for the error; "": it is etcd's "too many requests"
+    std::string_view plural;  // names the calls in the error; if empty, the error is etcd's
   };
   // Backups and defragmentations take as long as a client or a disk likes, so most administrative
   // threads are kept for other calls. A backup also keeps files open, and old ones from being deleted.
   static constexpr Kind kBackups{Limit::kMaintenance, 2, "backups"};
   static constexpr Kind kDefragmentations{Limit::kMaintenance, 2, "defragmentations"};
   static constexpr Kind kHashes{Limit::kMaintenance, 64, "hashes"};
-  // About a minute of work: clients that wait longer have given up.
+  // This is about a minute of work: clients that wait longer have given up.
   static constexpr Kind kPasswords{Limit::kLogins, 2000, ""};
   // Logins with the same password share a comparison, but each takes memory.
   static constexpr Kind kLogins{Limit::kLogins, 50'000, ""};

@@ -1,5 +1,5 @@
-// Holds large reads to the memory budget: fits the scheduler's limits to it, and decides which
-// responses go to files and which are refused.
+// Keeps large reads within the memory budget. It fits the scheduler's limits to the budget, and decides
+// which responses go to files and which are refused.
 #pragma once
 
 #include <cstddef>
@@ -22,12 +22,12 @@ class ScanRoom : public ScanScheduler {
   // Counts what the scans hold, and fits their limits to what other work leaves. Call it before NextTurn.
   void FollowBudget();
 
-  // Returns from what size on a response goes to a file. Thread-safe.
+  // Returns the size above which a response goes to a file. Thread-safe.
   size_t spill_bytes() const;
   // Returns whether RocksDB has taken the memory behind the pool, which may seem free. Thread-safe. It
   // measures the process, so call it without a lock.
   bool LacksMemory() const { return budget_->SpareBytes() < budget_->pool_bytes() / 4; }
-  // Returns whether a response goes to a file whatever its size, while `files` are in use.
+  // Returns whether a response goes to a file whatever its size. `files` counts those in use.
   bool MustSpill(Holder holder, bool lacks_memory, int files) const;
 
   // Returns an error if a response can't take `bytes`. Of those, the process holds `kept_bytes` already.

@@ -52,7 +52,7 @@ class ActivityApi {
   void Stop();
 
  private:
-  // Runs `answer` on a thread for questions to all members, or on that for this member's own part.
+  // Runs `answer` on a worker thread. Questions about this member alone have a thread of their own.
   template <typename Response>
   void Survey(bool only_own, const RequestContext& context, Done<Response> done,
               std::function<Response()> answer) {
