@@ -14,7 +14,7 @@
 namespace raftkv::datadir {
 
 enum class Purpose {
-  // Opens the database for writing, and recovers the node's state.
+  // Opens the database for writing, recovers the node's state, and migrates an old format.
   kStart,
   // Opens it read-only and skips recovery, so that a directory that a start would refuse can be
   // examined. Call Recover to learn whether a start would succeed.

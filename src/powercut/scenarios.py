@@ -188,16 +188,14 @@ def heal(stage: Stage) -> None:
 
 def migration(stage: Stage) -> None:
     """A node starts on a directory of format 1. tests/powercut/make_sample.py has made that."""
-    node = stage.node(*_SMALL, without="--hold-upgrades")  # a hold would keep format 1
+    node = stage.node(*_SMALL)
     with tarfile.open(fileobj=io.BytesIO(pkgutil.get_data(__package__, "format-1.tar.xz") or b"")) as sample:
         sample.extractall(stage.prepared)
     stage.add_old_writes(json.loads((stage.prepared / "history.json").read_text()))
     stage.enter_guest()
     stage.begin()
     stage.start(node)
-    stage.write(node, 3)
-    stage.wait_until(f"grep -q 'migration to format 2 has ended' /tmp/{node.name}.log")
-    stage.write(node, 3)
+    stage.write(node, 6)
     stage.require("migrated bytes", _logged(node, "moved_bytes="))
 
 

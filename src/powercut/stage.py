@@ -38,9 +38,9 @@ class Stage:
         shutil.rmtree(self.prepared, ignore_errors=True)
         self.prepared.mkdir()
 
-    def node(self, *flags: str, number: int = 1, founders: int = 1, program: str = "", without: str = "") -> Node:
-        """It gets the user's settings, except for `flags` and the flag `without`. Another `program` gets none."""
-        taken = {flag(each).name for each in (*flags, without)}
+    def node(self, *flags: str, number: int = 1, founders: int = 1, program: str = "") -> Node:
+        """It gets the user's settings, except for `flags`. Another `program` gets none."""
+        taken = {flag(each).name for each in flags}
         settings = [] if program else [each for each in self._settings if each.name not in taken]
         return Node(program or {"raftkv": "raftkvd", "etcd": "etcd"}[self.setup.system], self._address, number,
                     founders, list(flags), settings)

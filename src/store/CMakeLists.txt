@@ -28,7 +28,7 @@ raftkv_library(raftkv_store
     tables/auth_reader.cc tables/cluster_clock.cc tables/cluster_state.cc tables/lease_reader.cc tables/lease_table.cc
     tables/unversioned_records.cc tables/member_reader.cc tables/session_answer.cc tables/session_table.cc
     # Last, so that what applies a write fits into one unit and can be inlined.
-    copy_applier.cc records/copy_mark.cc mvcc/value_mover.cc mvcc/whole_records.cc snapshot/record_tally.cc
+    copy_applier.cc records/copy_mark.cc format_migration.cc mvcc/whole_records.cc snapshot/record_tally.cc
     records/log_summary.cc
     snapshot/restore.cc snapshot/sha256.cc snapshot/snapshot_check.cc snapshot/snapshot_file.cc
     snapshot/snapshot_format.cc snapshot/snapshot_sink.cc snapshot/snapshot_source.cc snapshot/stream_digest.cc

@@ -92,8 +92,6 @@ void ApplyLoop::LimitCompaction(std::function<bool()> has_room) {
   (void)mailbox_.Push(CompactionLimit{std::move(has_room)});
 }
 
-void ApplyLoop::MoveValues(size_t bytes) { (void)mailbox_.Push(Move{static_cast<int64_t>(bytes)}); }
-
 void ApplyLoop::Stop() {
   mailbox_.Close();
   std::lock_guard lock(stop_mutex_);
@@ -109,7 +107,6 @@ void ApplyLoop::Run() {
   for (;;) {
     std::optional<Clock::time_point> wake_at;
     if (CompactionPending()) wake_at = pacer.next_step();
-    if (move_budget_ > 0) wake_at.emplace();  // long past
     const bool open = mailbox_.Drain(&items, wake_at);
     const MeteredWork work(WorkKind::kApply);
     for (Item& item : items) {
@@ -119,8 +116,6 @@ void ApplyLoop::Run() {
         compacted_waiters_.emplace(compacted->revision, std::move(compacted->done));
       } else if (auto* change = std::get_if<Switch>(&item)) {
         CarryOut(*change);
-      } else if (auto* move = std::get_if<Move>(&item)) {
-        move_budget_ = std::min<int64_t>(move_budget_, 0) + move->bytes;
       } else if (auto* limit = std::get_if<CompactionLimit>(&item)) {
         compaction_limit_ = std::move(*limit);
       }
@@ -141,7 +136,6 @@ void ApplyLoop::Run() {
         pacer.OnStep(now, Clock::now(), revisions);
       }
     }
-    if (move_budget_ > 0) MoveSomeValues();
     AnswerWaiters();
   }
   AnswerWaiters();
@@ -227,13 +221,6 @@ void ApplyLoop::CarryOut(const Switch& change) {
   const auto took = std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - start);
   if (on_applied_) on_applied_(applied, static_cast<uint64_t>(took.count()));
   AnswerWaiters();
-}
-
-void ApplyLoop::MoveSomeValues() {
-  const uint64_t before = store_->moved_value_bytes();
-  const bool has_more = store_->MoveValuesStep(options_.move_step_bytes);
-  const uint64_t bytes = std::max(options_.move_step_bytes, store_->moved_value_bytes() - before);
-  move_budget_ = has_more ? move_budget_ - static_cast<int64_t>(bytes) : 0;
 }
 
 void ApplyLoop::AnswerWaiters() {

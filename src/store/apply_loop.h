@@ -33,8 +33,6 @@ struct ApplyBatch {
 struct ApplyLoopOptions {
   // How many old versions one step removes at most (compaction_pacer.h).
   size_t compact_step_versions = 1000;
-  // How much one step reads when it moves large values.
-  size_t move_step_bytes = 256 << 10;
   // The most entries and bytes that are applied together, in one RocksDB batch, when several
   // batches were submitted.
   size_t batch_entries_max = 4096;
@@ -84,10 +82,6 @@ class ApplyLoop {
   // apply thread asks it before each step, and again after the next call or batch. Any thread.
   void LimitCompaction(std::function<bool()> has_room);
 
-  // Lets the thread read about `bytes` for KvStore::MoveValuesStep, between batches. The unused part
-  // of the previous budget expires; bytes read beyond it count against this one. Any thread.
-  void MoveValues(size_t bytes);
-
   // Applies what was submitted, then ends the thread. Callbacks that still wait are called with
   // false. Idempotent.
   void Stop();
@@ -121,13 +115,10 @@ class ApplyLoop {
     uint64_t staged_id = 0;
     Index index;
   };
-  struct Move {
-    int64_t bytes = 0;
-  };
   struct CompactionLimit {
     std::function<bool()> has_room;
   };
-  using Item = std::variant<ApplyBatch, CompactedWaiter, Switch, Move, CompactionLimit>;
+  using Item = std::variant<ApplyBatch, CompactedWaiter, Switch, CompactionLimit>;
 
   void Run();
   void TakeBatch(ApplyBatch batch);
@@ -135,7 +126,6 @@ class ApplyLoop {
   void ApplyPending();
   void ApplySome(size_t* applied, size_t* answered);
   void CarryOut(const Switch& change);
-  void MoveSomeValues();
   void AnswerWaiters();
   void FailWaiters();
   bool CompactionPending() const;
@@ -161,7 +151,6 @@ class ApplyLoop {
   std::vector<ApplyResult> results_;
   std::multimap<int64_t, std::function<void(bool)>> compacted_waiters_;
   CompactionLimit compaction_limit_;
-  int64_t move_budget_ = 0;  // in bytes; one large value can overdraw it
 
   std::mutex stop_mutex_;  // held by callers of Stop
   std::thread thread_;     // last: it uses all of the above

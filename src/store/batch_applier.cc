@@ -62,9 +62,8 @@ void SetStatus(Status status, ApplyResult* result) {
 
 BatchApplier::BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases,
                            ClusterState* cluster, LiveIndex* live, const AppliedRecord& before,
-                           std::shared_ptr<const AuthState> auth, bool may_keep_values_apart,
-                           rocksdb::WriteBatch* batch, SlicedBatch* slices,
-                           std::vector<Change>* changes)
+                           std::shared_ptr<const AuthState> auth, rocksdb::WriteBatch* batch,
+                           SlicedBatch* slices, std::vector<Change>* changes)
     : sessions_(sessions),
       leases_(leases),
       cluster_(cluster),
@@ -73,9 +72,7 @@ BatchApplier::BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* l
       writer_(engine->db(), engine->kv(), live, leases, before.revision, batch, slices, changes),
       lease_applier_(leases, &writer_, &applied_),
       rights_applier_(std::move(auth), leases, &applied_),
-      copy_applier_(engine->db(), &writer_, &lease_applier_, &applied_, &cluster->copy) {
-  writer_.AllowApartValues(may_keep_values_apart);
-}
+      copy_applier_(engine->db(), &writer_, &lease_applier_, &applied_, &cluster->copy) {}
 
 void BatchApplier::Apply(const Entry& entry, bool awaited, ApplyResult* result) {
   RAFTKV_CHECK(entry.index == applied_.position.index + 1,
@@ -95,8 +92,6 @@ void BatchApplier::Apply(const Entry& entry, bool awaited, ApplyResult* result) 
   } else if (entry.kind == EntryKind::kConfig) {
     Configure(entry);
   }
-  // This entry may be the one that says that a member is older.
-  if (cluster_changed_ && applied_.layout == ValueLayout::kInline) writer_.AllowApartValues(false);
 }
 
 void BatchApplier::TimeRevisions(const Command& command, int64_t revision_before) {
@@ -464,9 +459,9 @@ void BatchApplier::Delete(const std::string& key) {
 
 void BatchApplier::Finish() {
   applied_.revision = writer_.begin_revision();
-  if (writer_.Finish() && applied_.layout == ValueLayout::kInline) {
-    applied_.layout = ValueLayout::kMixed;
-  }
+  writer_.Finish();
+  // The tools apply entries to copies of old states, which they don't migrate.
+  if (applied_.layout == ValueLayout::kInline) applied_.layout = ValueLayout::kMixed;
   StoreTimes();
   sessions_->Flush(applied_.position.index, writer_.batch());
   leases_->Flush(applied_.position.index, writer_.batch());

@@ -40,8 +40,7 @@ class BatchApplier {
   // are as for BatchWriter.
   BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases, ClusterState* cluster,
                LiveIndex* live, const AppliedRecord& before, std::shared_ptr<const AuthState> auth,
-               bool may_keep_values_apart, rocksdb::WriteBatch* batch, SlicedBatch* slices,
-               std::vector<Change>* changes);
+               rocksdb::WriteBatch* batch, SlicedBatch* slices, std::vector<Change>* changes);
 
   // Applies one entry. Aborts if it does not follow the last one or can't be decoded. `awaited`
   // says whether somebody waits for the answer. If nobody does, `result` may lack the parts that

@@ -84,6 +84,7 @@ StatusOr<KvStore::Contents> KvStore::ReadContents(Engine* engine, const FamilyHa
       return Status(Code::kCorruption,
                     "kv: there is data, but no applied record to say what it stands for");
     }
+    contents.applied.layout = ValueLayout::kApart;
   } else {
     RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read the applied record"));
     RAFTKV_ASSIGN_OR_RETURN(contents.applied, DecodeAppliedRecord(bytes));
@@ -92,8 +93,6 @@ StatusOr<KvStore::Contents> KvStore::ReadContents(Engine* engine, const FamilyHa
   RAFTKV_ASSIGN_OR_RETURN(contents.cluster, ReadClusterState(engine->db(), kv));
   RAFTKV_ASSIGN_OR_RETURN(const auto members, ReadMembers(engine->db(), kv));
   for (const auto& member : members) contents.cluster.members[NodeId(member.id())] = member;
-  RAFTKV_ASSIGN_OR_RETURN(contents.may_keep_values_apart,
-                          MayKeepValuesApart(engine->db(), kv, engine->holds_formats()));
   RAFTKV_ASSIGN_OR_RETURN(contents.auth, ReadAuthState(engine->db(), kv));
   if (contents.auth.revision() != contents.applied.auth_revision) {
     return Status(Code::kCorruption, "kv: the applied record says auth revision " +
@@ -131,12 +130,9 @@ void KvStore::Install(FamilyHandle kv, Contents contents) {
   current_ = contents.applied;
   cluster_ = std::move(contents.cluster);
   compactor_.emplace(engine_->db(), kv);
-  mover_.emplace(engine_->db(), kv);
   auto served = std::make_shared<Served>(std::move(kv), live_limits_, count_limits_, current_);
   sessions_.emplace(engine_->db(), served->kv, &served->unversioned);
   leases_.emplace(engine_->db(), served->kv, &served->unversioned, &slices_);
-  served->may_keep_values_apart = contents.may_keep_values_apart;
-  served->may_have_large_inline_values = current_.layout == ValueLayout::kMixed;
   applying_ = served.get();
   PublishAuth(std::make_shared<const AuthState>(std::move(contents.auth)));
   PublishAlarms();
@@ -232,8 +228,7 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const bool observed = is_observed();
   changes_.clear();
   BatchApplier applier(engine_, &*sessions_, &*leases_, &cluster_, &applying_->keys, current_,
-                       auth(), applying_->may_keep_values_apart, &batch_, &slices_,
-                       observed ? &changes_ : nullptr);
+                       auth(), &batch_, &slices_, observed ? &changes_ : nullptr);
   std::optional<PrefixChanges> under_quotas = prefix_counts_->BeginBatch();
   if (under_quotas) applier.writer().SumUpIn(&*under_quotas);
   size_t next = first;
@@ -244,7 +239,6 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const std::shared_ptr<const AuthState> changed_auth = applier.ChangedAuth();
   if (changed_auth) PublishAuth(changed_auth);
   BatchWriter& writer = applier.writer();
-  NoteLayout(*writer.view(), applying_);
   const bool is_sliced = writer.is_sliced();
   if (is_sliced) {
     CommitSlices(applier.applied());
@@ -270,7 +264,6 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
     held_history_.BeforeCompaction(engine_->db(), applying_->kv, current_.compact_revision,
                                    applier.applied().revision);
   }
-  const ValueLayout layout_before = current_.layout;
   current_ = applier.applied();
   const bool has_gaps = applier.has_gaps();
   if (has_gaps || is_sliced) applying_->counts.ForgetBefore(current_.revision);
@@ -282,7 +275,6 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   if (applier.cluster_changed()) TrackQuotas(/*has_same_keys=*/true);
   puts_ += writes.puts;
   deletes_ += writes.deletes;
-  UpdateLayout(layout_before, applier.cluster_changed());
   if (applier.term_start()) {
     std::lock_guard lock(mutex_);
     term_start_ = *applier.term_start();
@@ -336,56 +328,6 @@ bool KvStore::CompactStep(size_t versions_max) {
   Write(&batch);
   Publish(current_, /*cluster_changed=*/false);
   return more;
-}
-
-// Looks for values to move when the last member has been upgraded, and when the first value is kept
-// apart. A store without large values is thus not searched at every start.
-void KvStore::UpdateLayout(ValueLayout before, bool members_changed) {
-  if (current_.layout != before) applying_->may_have_large_inline_values = true;
-  if (!members_changed || current_.layout != ValueLayout::kInline) return;
-  const StatusOr<bool> allowed =
-      MayKeepValuesApart(engine_->db(), applying_->kv, engine_->holds_formats());
-  const bool may = NoteDamage(allowed.status()).ok() && *allowed;
-  mover_->Rewind();
-  if (!applying_->may_keep_values_apart.exchange(may) && may)
-    applying_->may_have_large_inline_values = true;
-}
-
-void KvStore::NoteLayout(const MvccView& view, Served* served) {
-  if (view.has_met_large_inline_value()) served->may_have_large_inline_values = true;
-}
-
-bool KvStore::has_values_to_move() const {
-  const std::shared_ptr<Served> served = Serve();
-  return served->may_have_large_inline_values && served->may_keep_values_apart &&
-         !served->moving_failed;
-}
-
-bool KvStore::MoveValuesStep(size_t bytes_max) {
-  if (!has_values_to_move()) return false;
-  rocksdb::WriteBatch batch;
-  AppliedRecord after = current_;
-  const uint64_t moved_before = mover_->moved_bytes();
-  // A scan that began before the last step may report values that have been moved since.
-  const StatusOr<bool> more = current_.layout == ValueLayout::kApart
-                                  ? StatusOr<bool>(false)
-                                  : mover_->Step(bytes_max, &after, &batch);
-  if (!NoteDamage(more.status()).ok()) {
-    LogError("can't move large values apart from their keys: {}", more.status().message());
-    applying_->moving_failed = true;
-    return false;
-  }
-  if (batch.Count() > 0 || after != current_) {
-    const rocksdb::Status status =
-        batch.Put(applying_->kv.get(), AppliedKey(), EncodeAppliedRecord(after));
-    RAFTKV_CHECK(status.ok(), status.ToString());
-    Write(&batch);
-    current_ = after;
-    Publish(current_, /*cluster_changed=*/false);
-  }
-  moved_value_bytes_ += mover_->moved_bytes() - moved_before;
-  if (!*more) applying_->may_have_large_inline_values = false;
-  return *more;
 }
 
 void KvStore::Write(rocksdb::WriteBatch* batch) {

@@ -33,7 +33,6 @@
 #include "store/mvcc/key_total.h"
 #include "store/mvcc/mvcc_view.h"
 #include "store/mvcc/range_read.h"
-#include "store/mvcc/value_mover.h"
 #include "store/records/applied_record.h"
 #include "store/records/apply_result.h"
 #include "store/records/lease.h"
@@ -56,8 +55,8 @@ struct ReadLimits {
   EncodedKeys* encoded = nullptr;
 };
 
-// Reads are thread-safe and may run during Apply. Only the apply thread may call Apply,
-// CompactStep and MoveValuesStep.
+// Reads are thread-safe and may run during Apply. Only the apply thread may call Apply and
+// CompactStep.
 class KvStore {
  public:
   // Opens the store. Reads the applied record and checks it, also against the newest revision in
@@ -96,14 +95,6 @@ class KvStore {
   // read at the compact revision needs. Looks at up to `versions_max` changes of the revision
   // index. Returns true while more remain.
   bool CompactStep(size_t versions_max);
-
-  // Returns whether large values may lie inline and can be moved now (value_mover.h). Any thread.
-  bool has_values_to_move() const;
-  // Moves about `bytes_max` of them. Returns true while more remain. If it meets damage, it logs
-  // that, and moves no more until the next start.
-  bool MoveValuesStep(size_t bytes_max);
-  // Returns the size of the values that were moved since the start. Any thread.
-  uint64_t moved_value_bytes() const { return moved_value_bytes_.load(); }
 
   // Takes one step of the walk that follows a start or a snapshot. The walk reads live keys and leases
   // into memory (live/warm_up.h), and counts the keys as it goes. Once the store is warm, it only
@@ -302,9 +293,6 @@ class KvStore {
     std::atomic<Index> index;
     std::atomic<int64_t> revision;
     std::atomic<int64_t> compact_revision;
-    std::atomic<bool> may_keep_values_apart{false};
-    std::atomic<bool> may_have_large_inline_values{false};
-    std::atomic<bool> moving_failed{false};
   };
 
   // Holds what a column family contains besides the data.
@@ -312,7 +300,6 @@ class KvStore {
     AppliedRecord applied;
     ClusterState cluster;
     AuthState auth;
-    bool may_keep_values_apart = false;
   };
 
   KvStore(Engine* engine, const KeyCountLimits& counts, const LiveIndexLimits& live,
@@ -330,11 +317,9 @@ class KvStore {
   // Walks and counts up to `keys_max` keys from `begin` on. Returns where to go on, if anywhere.
   StatusOr<std::optional<std::string>> WalkKeys(Served* served, std::string_view begin,
                                                 size_t keys_max, const MayGoOn& may_go_on) const;
-  static void NoteLayout(const MvccView& view, Served* served);
   // Calls `read` with the UnversionedRecords, and returns the StatusOr that it returns.
   template <typename Read>
   auto WithLeases(const Read& read) const;
-  void UpdateLayout(ValueLayout before, bool members_changed);
   bool GetRemembered(const etcdserverpb::RangeRequest& request, const rocksdb::ReadOptions& options,
                      etcdserverpb::RangeResponse* response) const;
   void Write(rocksdb::WriteBatch* batch);
@@ -366,7 +351,6 @@ class KvStore {
   std::optional<SessionTable> sessions_;
   std::optional<LeaseTable> leases_;
   std::optional<Compactor> compactor_;
-  std::optional<ValueMover> mover_;
   Served* applying_ = nullptr;   // served_, without the mutex
   std::vector<Change> changes_;  // the current batch's changes, for the observer
 
@@ -380,7 +364,6 @@ class KvStore {
   mutable MissRate cache_misses_{0};
   mutable std::atomic<uint32_t> gets_in_memory_{0};
   mutable std::atomic<uint32_t> gets_on_disk_{0};
-  std::atomic<uint64_t> moved_value_bytes_{0};
   std::atomic<uint64_t> puts_{0};
   std::atomic<uint64_t> deletes_{0};
 

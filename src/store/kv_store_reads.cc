@@ -91,9 +91,7 @@ Status KvStore::ReadRanges(const MayGoOn& may_go_on, const Read& read) const {
   shortcuts.count = [&](const KeyRange& range, int64_t at) {
     return served->counts.Count(view, range, at, read_changes);
   };
-  Status status = NoteDamage(read(view, taken.second, std::move(shortcuts)));
-  NoteLayout(*view, served.get());
-  return status;
+  return NoteDamage(read(view, taken.second, std::move(shortcuts)));
 }
 
 StatusOr<etcdserverpb::RangeResponse> KvStore::Range(const etcdserverpb::RangeRequest& request,
@@ -353,7 +351,6 @@ StatusOr<std::optional<std::string>> KvStore::WalkKeys(Served* served, std::stri
         live->has_room()
             ? CountStretch(&view, begin, at, keys_max)
             : served->counts.CountAhead(&view, begin, at, keys_max, ChangesOf(*served, &view));
-    NoteLayout(view, served);
     if (scanned.status().code() != Code::kCancelled) return scanned;
     // The scan has ended among dead records, but the index has learned what came before them.
     KeyTotal::Stretch learned;

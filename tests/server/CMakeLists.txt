@@ -1,7 +1,7 @@
 raftkv_test(server_test
   SOURCES app_test.cc node_api_test.cc connection_acceptor_test.cc descriptors_test.cc header_guard_test.cc raft_loop_test.cc raft_loop_config_test.cc options_test.cc peer_codec_test.cc reflection_service_test.cc transport_test.cc marker_file_test.cc join_test.cc
           disk_space_test.cc method_server_test.cc read_lanes_test.cc
-          upkeep_test.cc layout_migration_test.cc member_rules_test.cc replica_check_test.cc session_limits_request_test.cc
+          upkeep_test.cc member_rules_test.cc replica_check_test.cc session_limits_request_test.cc
           lease_keeper_test.cc lease_relay_test.cc peer/link_pulse_test.cc
           snapshot_transfer_test.cc http_request_test.cc http_server_test.cc site_guard_test.cc
           client_hello_test.cc tls_flags_test.cc etcd_flags_test.cc auto_compactor_test.cc

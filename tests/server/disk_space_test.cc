@@ -251,16 +251,6 @@ TEST(MergePlannerTest, TablesFitTheReserveUnlessThereWouldBeTooMany) {
   EXPECT_EQ(table_mib(64, 100'000), 64);
 }
 
-TEST(MergePlannerTest, TheOldCopiesOfMovedValuesAreFreedWhenMovingPauses) {
-  store::MergePlanner planner({});
-  store::MergeFacts facts = FactsOfAnEmptyStore();
-  for (const uint64_t moved : {100, 100, 0}) {
-    facts.now += std::chrono::seconds(1);
-    facts.moved_bytes += moved;
-    EXPECT_EQ(planner.Step(facts).jobs.size(), moved == 0 ? 1 : 0);
-  }
-}
-
 TEST(MergePlannerTest, TheLogsDeletedEntriesAreDroppedOnceThereIsRoom) {
   store::MergePlanner planner({});
   store::MergeFacts facts = FactsOfAnEmptyStore();

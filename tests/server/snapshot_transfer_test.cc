@@ -40,7 +40,6 @@ struct Events {
   std::vector<uint64_t> taken;  // chunks, by all sinks
   std::set<uint64_t> sinks;     // snapshots that one was opened for
   int sources = 0;
-  int quick_sinks = 0;
 
   template <typename Condition>
   bool Wait(Condition condition) {
@@ -67,7 +66,6 @@ class FakeSource : public ChunkSource {
   StatusOr<bool> Next(std::string* chunk) override {
     if (next_ == chunks_) return false;
     *chunk = ChunkOf(id_, next_, chunks_);
-    if (!is_quick_) *chunk = "with the wrong digest";
     if (spoil_) spoil_(next_, chunk);
     read_ = std::max(read_, ++next_);
     return true;
@@ -77,14 +75,8 @@ class FakeSource : public ChunkSource {
     next_ = number;
     return Status::Ok();
   }
-  bool UseQuickDigest(bool is_quick) override {
-    if (std::exchange(is_quick_, is_quick) == is_quick) return false;
-    next_ = read_ = 0;
-    return true;
-  }
 
  private:
-  bool is_quick_ = false;
   const uint64_t id_;
   const LogPosition last_;
   const uint64_t chunks_;
@@ -97,9 +89,6 @@ class FakeSink : public ChunkSink {
  public:
   FakeSink(Events* events, uint64_t id) : events_(events), id_(id) {}
 
-  void ExpectQuickDigest() override {
-    events_->Do([&] { ++events_->quick_sinks; });
-  }
   Status Add(std::string_view chunk) override {
     const std::string prefix = std::to_string(id_) + ":" + std::to_string(next_) + ":";
     if (!chunk.starts_with(prefix)) return {Code::kInvalidArgument, "not chunk " + prefix};
@@ -270,18 +259,9 @@ TEST_F(SnapshotTransfer, ArrivesWholeAndInOrder) {
   }
 }
 
-TEST_F(SnapshotTransfer, TheQuickDigestIsUsedOnlyIfTheSenderOffersIt) {
-  {
-    RawStream older(follower_.url());
-    EXPECT_FALSE(older.Begin(5, 50, 50).wants_quick_digest());
-    EXPECT_EQ(older.Chunk(0, ChunkOf(50, 0, 1)).outcome(), Answer::DELIVERED);
-  }
-  events_.Do([&] { EXPECT_EQ(events_.quick_sinks, 0); });
-  Start(100, 3);
-  sender_->Send(kFollower, Term(5), Index(90));
-  ASSERT_TRUE(WaitSent(1));
-  EXPECT_EQ(events_.sent[0].second, Index(100));
-  EXPECT_EQ(events_.quick_sinks, 1);
+// Version 0.5.0 would send SHA-256 otherwise.
+TEST_F(SnapshotTransfer, TheReceiverAsksForTheQuickDigest) {
+  EXPECT_TRUE(RawStream(follower_.url()).Begin(5, 50, 50).wants_quick_digest());
 }
 
 TEST_F(SnapshotTransfer, ASecondRequestUsesTheSameSnapshotWhileItReachesFarEnough) {

@@ -257,7 +257,7 @@ TEST(SnapshotCheckTest, ABackupThatEndsEarlyIsRefused) {
   const std::vector<std::string> whole = ChunksOf(&node, 1);
   std::string body;
   AppendLengthPrefixed(&body, AppliedKey());
-  AppendLengthPrefixed(&body, node.RawContent().at(AppliedKey()));
+  AppendLengthPrefixed(&body, node.LogicalContent().at(AppliedKey()));
   const std::string records = EncodeChunk(1, 1, ChunkKind::kRecords, body);
   Sha256 digest;
   digest.Update(whole.at(0));

@@ -28,7 +28,7 @@ using testing::HasSubstr;
 
 TEST(Open, AnEmptyStoreIsAtRevisionOne) {
   TestNode node;
-  EXPECT_EQ(node.store().applied(), AppliedRecord{});
+  EXPECT_EQ(node.store().applied(), AppliedRecord{.layout = ValueLayout::kApart});
   EXPECT_EQ(node.store().revision(), 1);
   EXPECT_EQ(node.store().DurableApplied().value(), AppliedRecord{});
   EXPECT_TRUE(node.RawContent().empty());

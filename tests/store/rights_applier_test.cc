@@ -326,16 +326,11 @@ TEST_F(RightsApplierTest, AStateThatLacksARecordIsRefused) {
   }
 }
 
-// Versions of raftkv that know no users must refuse a state with users, and no other.
-TEST(AppliedRecord, HasANewerVersionOnlyOnceThereWereUsers) {
+TEST(AppliedRecord, KeepsTheAuthRevisionAfterTheLastUserIsGone) {
   TestNode node;
-  node.Put("a", "1");
-  const char before = node.RawContent().at(AppliedKey())[0];
   ASSERT_EQ(node.Apply(CommandType::kAuth, AddUser("u")).status, Status::Ok());
-  EXPECT_GT(node.RawContent().at(AppliedKey())[0], before);
   ASSERT_EQ(node.Apply(CommandType::kAuth, DeleteUser("u")).status, Status::Ok());
   EXPECT_EQ(node.store().applied().auth_revision, 3u);
-  EXPECT_GT(node.RawContent().at(AppliedKey())[0], before) << "the revision must not start again";
   node.Restart();
   EXPECT_EQ(node.store().auth()->revision(), 3u);
 }

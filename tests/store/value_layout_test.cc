@@ -1,8 +1,7 @@
-// Large values are kept apart from their keys, and a store of format 1 is migrated to that.
+// Large values are kept apart from their keys.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include <map>
 #include <string>
 
 #include "store/mvcc/encoded_keys.h"
@@ -16,44 +15,7 @@ class ValueLayoutTest : public testing::Test {
  protected:
   static std::string Large(char letter) { return std::string(kApartValueBytes, letter); }
 
-  static void Publish(TestNode* node, uint64_t id, uint32_t feature_level) {
-    etcdserverpb::Member member;
-    member.set_id(id);
-    member.set_feature_level(feature_level);
-    node->Apply(CommandType::kMemberAttributes, member);
-  }
-
-  // Writes several versions of small, large and very large values, as format 1 stores them.
-  void FillWhileAMemberIsOld() {
-    Publish(&node_, 1, kFeatureLevel);
-    Publish(&node_, 2, kFeatureLevelOfAuth);
-    for (int i = 0; i < 30; ++i) {
-      node_.Put("k" + std::to_string(i % 12),
-                std::string(i % 5 * 1200, static_cast<char>('a' + i % 26)));
-    }
-    node_.Delete("k3");
-  }
-
-  // Returns all that can be read, at every revision.
-  std::map<int64_t, std::string> History() {
-    std::map<int64_t, std::string> history;
-    for (int64_t at = std::max<int64_t>(store().compact_revision(), 1); at <= store().revision();
-         ++at) {
-      history[at] = node_.GetRange("k", "l", at).value().SerializeAsString();
-    }
-    return history;
-  }
-
-  size_t Stubs() {
-    size_t stubs = 0;
-    for (const auto& [key, record] : node_.RawContent()) {
-      stubs += key.front() == kDataKind && IsStub(record) ? 1 : 0;
-    }
-    return stubs;
-  }
-
   KvStore& store() { return node_.store(); }
-  ValueLayout layout() { return store().applied().layout; }
 
   TestNode node_;
 };
@@ -87,14 +49,19 @@ TEST_F(ValueLayoutTest, NoFlushedTableBeginsOrEndsWithALongKey) {
   EXPECT_EQ(node_.CountKind(kValueKind), 1u);
 }
 
-TEST_F(ValueLayoutTest, AStoreWithOnlySmallValuesKeepsFormat1) {
-  Publish(&node_, 1, kFeatureLevelOfAuth);
-  node_.Put("k", std::string(kApartValueBytes - 1, 'v'));
-  Publish(&node_, 1, kFeatureLevel);
-  EXPECT_FALSE(store().MoveValuesStep(1 << 20));
-  EXPECT_EQ(node_.RawContent().at(AppliedKey()).front(), kRecordVersion);
+TEST_F(ValueLayoutTest, ANewStoreHasFormat2FromItsFirstEntry) {
+  node_.AppendNoop();
+  node_.ApplyPending();
   node_.Restart();
-  EXPECT_FALSE(store().has_values_to_move());
+  EXPECT_EQ(store().applied().layout, ValueLayout::kApart);
+}
+
+TEST_F(ValueLayoutTest, AnInstalledSnapshotHasFormat2AlsoWithoutLargeValues) {
+  node_.Put("k", std::string(kApartValueBytes - 1, 'v'));
+  TestNode other;
+  other.store().SwitchTo(Stage(&other, ChunksOf(&node_, 7)));
+  EXPECT_EQ(other.store().applied().layout, ValueLayout::kApart);
+  EXPECT_EQ(other.CountKind(kValueKind), 0u);
 }
 
 TEST_F(ValueLayoutTest, WhatReturnsNoValueReadsNone) {
@@ -134,97 +101,6 @@ TEST_F(ValueLayoutTest, ACompactionRemovesTheValuesToo) {
   node_.CompactAll();
   EXPECT_EQ(node_.CountKind(kValueKind), 1);
   EXPECT_EQ(node_.Get("k")->kvs(0).value(), Large('d'));
-}
-
-TEST_F(ValueLayoutTest, NothingMovesUntilTheLastMemberIsUpgraded) {
-  FillWhileAMemberIsOld();
-  node_.Restart();
-  const auto before = History();
-  EXPECT_FALSE(store().MoveValuesStep(1 << 20));
-  EXPECT_EQ(layout(), ValueLayout::kInline);
-  Publish(&node_, 2, kFeatureLevel);
-  EXPECT_FALSE(store().MoveValuesStep(1 << 20));
-  EXPECT_EQ(layout(), ValueLayout::kApart);
-  EXPECT_EQ(Stubs(), 24);
-  EXPECT_EQ(History(), before);
-  node_.Restart();
-  EXPECT_FALSE(store().has_values_to_move());
-}
-
-TEST_F(ValueLayoutTest, AReplayIntoAnEmptyStoreNoticesAnOldMember) {
-  FillWhileAMemberIsOld();
-  node_.Crash();
-  node_.Replay();
-  EXPECT_EQ(layout(), ValueLayout::kInline);
-}
-
-TEST_F(ValueLayoutTest, AMigrationSurvivesACrashAfterEveryStep) {
-  FillWhileAMemberIsOld();
-  Publish(&node_, 2, kFeatureLevel);
-  const auto before = History();
-  const uint32_t hash = store().HashAt(0, {})->hash;
-  int crashes = 0;
-  // Each round gets one step further, and every other one loses its last step.
-  for (int steps = 1; layout() != ValueLayout::kApart; ++steps, ++crashes) {
-    for (int i = 0; i < steps / 2; ++i) store().MoveValuesStep(1);
-    ASSERT_TRUE(node_.engine().FlushKv().ok());
-    store().MoveValuesStep(1);
-    node_.Crash();
-    ASSERT_TRUE(layout() != ValueLayout::kMixed || store().has_values_to_move());
-    ASSERT_EQ(Stubs(), node_.CountKind(kValueKind));
-    ASSERT_EQ(layout() == ValueLayout::kInline, Stubs() == 0);
-    ASSERT_EQ(History(), before) << "after " << steps << " steps";
-  }
-  EXPECT_GT(crashes, 30);
-  EXPECT_EQ(Stubs(), 24);
-  EXPECT_EQ(store().HashAt(0, {})->hash, hash);
-}
-
-TEST_F(ValueLayoutTest, WritesAndCompactionsGoOnDuringAMigration) {
-  FillWhileAMemberIsOld();
-  Publish(&node_, 2, kFeatureLevel);
-  for (int i = 0; store().MoveValuesStep(1); ++i) {
-    node_.Put("k" + std::to_string(11 - i % 6), Large('z'));
-    if (i % 4 == 0) node_.Compact(store().revision() - 3);
-    store().CompactStep(2);
-  }
-  node_.Put("k3", Large('z'));
-  node_.Compact(store().revision());
-  node_.CompactAll();
-  size_t large = 0;
-  const etcdserverpb::RangeResponse all = node_.GetRange("k", "l").value();
-  for (const auto& kv : all.kvs()) large += kv.value().empty() ? 0 : 1;
-  EXPECT_EQ(node_.CountKind(kDataKind), 12);
-  EXPECT_EQ(Stubs(), large);
-  EXPECT_EQ(node_.CountKind(kValueKind), large);
-}
-
-TEST_F(ValueLayoutTest, DamageStopsAMigrationButNotTheNode) {
-  FillWhileAMemberIsOld();
-  node_.Damage(DataKey("k1", {3, 0}));
-  Publish(&node_, 2, kFeatureLevel);
-  EXPECT_FALSE(store().MoveValuesStep(1 << 20));
-  EXPECT_FALSE(store().has_values_to_move());
-  EXPECT_EQ(store().damaged_reads(), 1);
-  EXPECT_EQ(node_.GetRange("k", "l")->kvs_size(), 11);
-}
-
-TEST_F(ValueLayoutTest, ASnapshotHasTheSameRecordsInEitherLayout) {
-  FillWhileAMemberIsOld();
-  Publish(&node_, 2, kFeatureLevel);
-  etcdserverpb::AlarmRequest alarm;  // its record lies behind the values
-  alarm.set_action(etcdserverpb::AlarmRequest::ACTIVATE);
-  alarm.set_alarm(etcdserverpb::NOSPACE);
-  node_.Apply(CommandType::kAlarm, alarm);
-  const std::string records = ChunksOf(&node_, 7).at(1);
-  store().MoveValuesStep(1 << 20);
-  const std::vector<std::string> chunks = ChunksOf(&node_, 7);
-  EXPECT_EQ(chunks.at(1), records);
-
-  TestNode other;
-  other.store().SwitchTo(Stage(&other, chunks));
-  EXPECT_EQ(other.RawContent(), node_.RawContent());
-  EXPECT_FALSE(other.store().has_values_to_move());
 }
 
 TEST_F(ValueLayoutTest, EncodedKeysAreWhatProtobufWouldWrite) {

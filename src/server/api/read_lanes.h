@@ -31,6 +31,7 @@
 #include "server/api/request_context.h"
 #include "server/api/response.h"
 #include "store/mvcc/encoded_keys.h"
+#include "store/mvcc/mvcc_view.h"
 
 namespace raftkv::server {
 

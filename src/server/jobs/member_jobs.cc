@@ -25,7 +25,6 @@ MemberJobs::MemberJobs(const ServerOptions& options, LocalMember* member, Execut
       upkeep_(OptionsForUpkeep(options), member, executor),
       merges_({options.free_space_reserve_bytes, options.defrag_rate_bytes, setup_.mebibyte},
               member, executor, &space_, &upkeep_),
-      migration_(options.free_space_reserve_bytes),
       replica_check_(std::chrono::seconds(options.corrupt_check_time_s), member, executor),
       auto_compactor_(options.auto_compaction, member, executor) {
   if (options.max_sessions || options.session_ttl_ms) {
@@ -128,11 +127,6 @@ void MemberJobs::RunShortJobs() {
   RaiseIfRestored();
   const store::KvStore& state = *member_->state();
   if (now >= next_warm_up_.load() && state.needs_warm_up_step()) WarmUp();
-  if (migration_.Step({state.has_values_to_move(),
-                       state.applied().layout == store::ValueLayout::kApart,
-                       state.moved_value_bytes(), space_.free_bytes()})) {
-    member_->MoveValues(LayoutMigration::kStepBytes);
-  }
   if (backup_) {
     backup_->TellMembers(executor_->Now());
     const ReplicaStatus raft = member_->status();

@@ -13,7 +13,6 @@
 #include "server/backup/continuous_backup.h"
 #include "server/space/space_watch.h"
 #include "server/upkeep/auto_compactor.h"
-#include "server/upkeep/layout_migration.h"
 #include "server/upkeep/member_record.h"
 #include "server/upkeep/merges.h"
 #include "server/upkeep/replica_check.h"
@@ -83,7 +82,6 @@ class MemberJobs {
   Timekeeper timekeeper_;
   Upkeep upkeep_;
   Merges merges_;
-  LayoutMigration migration_;
   ReplicaCheck replica_check_;
   AutoCompactor auto_compactor_;
   std::optional<SessionLimitsRequest> session_limits_;  // empty: the flags ask for nothing

@@ -33,7 +33,6 @@ class ThreadedMemberView final : public LocalMember {
   void LimitCompaction(std::function<bool()> has_room) override {
     member_->apply_loop().LimitCompaction(std::move(has_room));
   }
-  void MoveValues(size_t bytes) override { member_->apply_loop().MoveValues(bytes); }
   void SendNotes(NodeId to, const peer::v1::Notes& notes) override {
     member_->transport().SendNotes(to, notes);
   }

@@ -256,8 +256,7 @@ void SnapshotReceiver::OnStart(const std::shared_ptr<Session>& session,
     return;
   }
   Answer answer = MakeAnswer(Answer::CONTINUE, next);
-  // All connections for one snapshot come from one process, so they all make the same offer.
-  answer.set_wants_quick_digest(start.offers_quick_digest());
+  answer.set_wants_quick_digest(true);
   session->Send(std::move(answer), /*last=*/false);
   session->ReadNext();
 }
@@ -275,7 +274,6 @@ Status SnapshotReceiver::Begin(const peer::v1::SnapshotStart& start) {
   incoming_->snapshot = start.snapshot();
   incoming_->last = Last(start);
   RAFTKV_ASSIGN_OR_RETURN(incoming_->sink, open_(path, start.snapshot()));
-  if (start.offers_quick_digest()) incoming_->sink->ExpectQuickDigest();
   return Status::Ok();
 }
 

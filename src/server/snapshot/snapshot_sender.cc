@@ -291,8 +291,6 @@ Status SnapshotSender::Attempt(Transfer* transfer) {
   if (answer.outcome() == peer::v1::SnapshotAnswer::REFUSED) {
     return {Code::kFailedPrecondition, "the receiver refused it: " + answer.reason()};
   }
-  // The receiver may have come back with another version since the last connection.
-  if (source_->UseQuickDigest(answer.wants_quick_digest())) transfer->read = 0;
   RAFTKV_RETURN_IF_ERROR(GoTo(transfer, answer.next_chunk()));
   const Clock::time_point begin = options_.now();
   const Status status = SendChunks(transfer, &connection);

@@ -5,9 +5,7 @@
 
 #include "common/random_id.h"
 #include "server/net/descriptors.h"
-#include "datadir/history_record.h"
 #include "store/files/engine_files.h"
-#include "store/mvcc/value_mover.h"
 #include "store/snapshot/snapshot_sink.h"
 #include "store/snapshot/snapshot_source.h"
 #include "wal/log_store.h"
@@ -35,9 +33,6 @@ class Source : public ChunkSource {
     return more;
   }
   Status Rewind(uint64_t number) override { return source_->Rewind(number); }
-  bool UseQuickDigest(bool is_quick) override {
-    return source_->UseDigest(is_quick ? store::DigestKind::kQuick : store::DigestKind::kSha256);
-  }
 
  private:
   const std::string path_;
@@ -50,15 +45,9 @@ class Sink : public ChunkSink {
  public:
   Sink(store::Engine* engine, const std::string& directory, uint64_t id)
       : engine_(engine), sink_(directory, id, nullptr, engine->env()) {
-    // A cluster gets the id of its history at a later feature level than format 2.
-    const auto history = datadir::ReadClusterHistory(engine, directory + "/..", engine->env());
-    const bool may_be_old = engine->holds_formats() && (!history.ok() || history->id.none());
-    // A snapshot may be what repairs this member, so damage does not stop it.
-    const StatusOr<bool> may = store::MayKeepValuesApart(engine->db(), engine->kv(), may_be_old);
-    if (may.ok() && !*may) sink_.KeepValuesInline();
+    sink_.ExpectDigest(store::DigestKind::kQuick);
   }
 
-  void ExpectQuickDigest() override { sink_.ExpectDigest(store::DigestKind::kQuick); }
   Status Add(std::string_view chunk) override {
     const bool first = sink_.next_chunk() == 0;
     RAFTKV_RETURN_IF_ERROR(sink_.Add(chunk));
@@ -86,6 +75,7 @@ StatusOr<std::unique_ptr<ChunkSource>> MakeSource(store::Engine* engine, const s
   RAFTKV_RETURN_IF_ERROR(engine->MakeCheckpoint(path));
   RAFTKV_ASSIGN_OR_RETURN(auto source,
                           OpenCheckpointSource(CheckpointOptions(*engine, path), RandomId()));
+  source->UseDigest(store::DigestKind::kQuick);
   return std::unique_ptr<ChunkSource>(
       std::make_unique<Source>(path, std::move(source), state, engine->env()));
 }

@@ -45,9 +45,6 @@ class ChunkSource {
   virtual StatusOr<bool> Next(std::string* chunk) = 0;
   // Continues with chunk `number`, which must have been read before or be the next one.
   virtual Status Rewind(uint64_t number) = 0;
-  // Chooses the digest (store/snapshot/stream_digest.h). Returns true if the source has begun again
-  // for that, as if no chunk had been read.
-  virtual bool UseQuickDigest(bool is_quick) = 0;
 };
 
 // Writes the chunks of a snapshot that is being received. Used by one thread.
@@ -55,8 +52,6 @@ class ChunkSink {
  public:
   virtual ~ChunkSink() = default;
 
-  // Says, before the first chunk, that the sender uses the quick digest.
-  virtual void ExpectQuickDigest() = 0;
   // Adds the next chunk. kInvalidArgument means that the chunk is damaged or not the next one; it
   // was not added, and the right one may still follow. Other errors end the transfer.
   virtual Status Add(std::string_view chunk) = 0;

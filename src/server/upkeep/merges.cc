@@ -69,7 +69,6 @@ void Merges::Step() {
   // while the disk has room.
   if (!facts_.is_requested || facts_.is_disk_full)
     facts_.compacted_to = std::min(facts_.compacted_to, state_->held_history()->oldest());
-  facts_.moved_bytes = state_->moved_value_bytes();
   const UpkeepStats log = upkeep_->stats();
   facts_.log_tidyings = log.tidyings;
   facts_.log_start = wal::LogKey(log.tidied_to);

@@ -53,10 +53,9 @@ class LocalMember {
                        Done done) = 0;
   void ProposeAlarm(NodeId member, etcdserverpb::AlarmType type, bool raise);
 
-  // --- The other threads. The last two are as in store::ApplyLoop. ---
+  // --- The other threads. The last one is as in store::ApplyLoop. ---
   virtual MemberProgress progress() const = 0;
   virtual void LimitCompaction(std::function<bool()> has_room) = 0;
-  virtual void MoveValues(size_t bytes) = 0;
 
   // --- The other members. ---
   virtual void SendNotes(NodeId to, const peer::v1::Notes& notes) = 0;

@@ -195,7 +195,6 @@ class Host final : private start::StartHost,
   void LimitCompaction(std::function<bool()> has_room) override {
     node.LimitCompaction(std::move(has_room));
   }
-  void MoveValues(size_t bytes) override { state()->MoveValuesStep(bytes); }
   void SendNotes(NodeId to, const peer::v1::Notes& notes) override { Send({id(), to, notes}); }
 
   void OnRoleChange(const raft::RoleChange& change) override {

@@ -39,7 +39,6 @@ struct MergeFacts {
   int64_t revision = 0;
   int64_t compact_revision = 0;
   int64_t compacted_to = 0;
-  uint64_t moved_bytes = 0;   // by the migration to format 2, which leaves old copies
   uint64_t log_tidyings = 0;  // grows when the space of the log's deleted entries is wanted
   std::string log_start;      // the key below which they lie
 

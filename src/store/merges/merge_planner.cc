@@ -169,11 +169,6 @@ void MergePlanner::LookForGarbage(const MergeFacts& facts) {
                          blob_bytes_in_use_ + BytesOfReferringTables(facts.kv))) {
     make_due(facts.now);
   }
-  const bool is_moving = std::exchange(moved_bytes_, facts.moved_bytes) != facts.moved_bytes;
-  if (moved_bytes_ > moved_bytes_freed_ + (is_moving ? 1024 * options_.mebibyte : 0)) {
-    moved_bytes_freed_ = moved_bytes_;
-    make_due(facts.now);
-  }
 }
 
 bool MergePlanner::IsRewriteDue(const MergeFacts& facts) const {

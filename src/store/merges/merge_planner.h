@@ -84,10 +84,8 @@ class MergePlanner {
   Time rewrites_rest_until_;
   Time next_look_at_;
   Situation situation_;
-  std::optional<Failure> failure_;  // of the last automatic rewrite
-  uint64_t blob_bytes_in_use_ = 0;  // after the last rewrite
-  uint64_t moved_bytes_ = 0;        // at the last look
-  uint64_t moved_bytes_freed_ = 0;
+  std::optional<Failure> failure_;             // of the last automatic rewrite
+  uint64_t blob_bytes_in_use_ = 0;             // after the last rewrite
   std::optional<Time> gathers_markers_until_;  // see LookForLongCompaction
 
   uint64_t tier_bytes_ = 0;          // see TierPlan::level0_bytes_max

@@ -45,10 +45,7 @@ void BatchWriter::EndSlice() {
   view_.Include(&sliced_);
 }
 
-bool BatchWriter::Finish() {
-  AddVersions(is_sliced());
-  return has_apart_;
-}
+void BatchWriter::Finish() { AddVersions(is_sliced()); }
 
 void BatchWriter::NoteEmptied(const KeyRange& range, uint64_t keys) {
   if (is_sliced() && !range.single) emptied_.emplace_back(range, keys);
@@ -67,9 +64,7 @@ void BatchWriter::IndexEmptiedRanges() {
 // In the order of their keys, so that one search of the memtable warms the cache for the next.
 void BatchWriter::AddVersions(bool is_slice) {
   const auto add = [&](const KeyVersion& version) {
-    const bool is_apart = may_keep_apart_ && version.value.size() >= kApartValueBytes;
-    has_apart_ = has_apart_ || is_apart;
-    AddToBatch(version, is_apart);
+    AddToBatch(version);
     if (is_slice) {
       sliced_.Note(version.key);
       sliced_writes_.Add(version);
@@ -174,7 +169,8 @@ void BatchWriter::Write(const KeyVersion& version, Revision previous) {
 }
 
 // `data_key_` begins with the key's prefix.
-void BatchWriter::AddToBatch(const KeyVersion& version, bool is_apart) {
+void BatchWriter::AddToBatch(const KeyVersion& version) {
+  const bool is_apart = version.value.size() >= kApartValueBytes;
   const size_t prefix_bytes = data_key_.size();
   AppendInvertedRevision(&data_key_, version.mod);
   const DataRecord data{version.tombstone, version.create_revision, version.version, version.lease,

@@ -51,7 +51,6 @@ class BatchWriter {
   // (VersionBytes). This ends the life of all that the view and the overlay have returned, so call it
   // before reading for a change.
   size_t MakeRoom();
-  void AllowApartValues(bool allowed) { may_keep_apart_ = allowed; }
   // Adds all later changes to `sums`, which must outlive them.
   void SumUpIn(PrefixChanges* sums) { sums_ = sums; }
 
@@ -73,9 +72,8 @@ class BatchWriter {
   // between revisions.
   void SkipTo(int64_t revision) { revision_ = revision; }
 
-  // Adds the versions to the batch. Call this once, last, before the batch is written. Returns
-  // whether a value was kept apart, which happens only while that is allowed.
-  bool Finish();
+  // Adds the versions to the batch. Call this once, last, before the batch is written.
+  void Finish();
 
   bool is_sliced() const { return !slices_->empty(); }
   const KeyWrites& sliced_writes() const { return sliced_writes_; }
@@ -100,7 +98,7 @@ class BatchWriter {
   void WidenSlicedBounds(std::string_view lowest, std::string_view highest);
   void AddVersions(bool is_slice);
   void Write(const KeyVersion& version, Revision previous);
-  void AddToBatch(const KeyVersion& version, bool is_apart);
+  void AddToBatch(const KeyVersion& version);
 
   FamilyHandle kv_;
   LiveIndex* live_;
@@ -111,8 +109,6 @@ class BatchWriter {
   SlicedBatch* const slices_;
   std::vector<Change>* changes_;
   PrefixChanges* sums_ = nullptr;
-  bool may_keep_apart_ = false;
-  bool has_apart_ = false;
   SlicedVersions sliced_;
   KeyWrites sliced_writes_;
   std::optional<KeyBounds> sliced_bounds_;

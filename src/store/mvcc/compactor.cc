@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/check.h"
+#include "store/engine/iterator.h"
 #include "store/engine/long_keys.h"
 #include "store/records/times.h"
 #include "store/records/value_record.h"
@@ -22,6 +23,7 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
   it->Seek(RevisionKey(next_));
   constexpr size_t kKeyBytesMax = 1 << 20;  // a single key can be as large as a request
   size_t key_bytes = 0;
+  const bool may_be_apart = MayHaveApartValues();
   for (size_t i = 0; i < entries_max && key_bytes < kKeyBytesMax && it->Valid(); ++i, it->Next()) {
     const std::string_view key(it->key().data(), it->key().size());
     Revision revision;
@@ -33,7 +35,7 @@ bool Compactor::Step(size_t entries_max, AppliedRecord* applied, rocksdb::WriteB
     RAFTKV_CHECK(status.ok(), status.ToString());
     key_bytes += record.user_key.size();
     if (revision.main > applied->compacted_to && !record.previous.none()) {
-      Remove(record.user_key, record.previous, applied->layout != ValueLayout::kInline, batch);
+      Remove(record.user_key, record.previous, may_be_apart, batch);
     }
     if (record.tombstone && revision.main < target_) {
       Remove(record.user_key, revision, /*may_be_apart=*/false, batch);
@@ -76,6 +78,19 @@ void Compactor::Remove(std::string_view user_key, Revision revision, bool may_be
 void Compactor::Delete(const rocksdb::Slice& key, rocksdb::WriteBatch* batch) const {
   const rocksdb::Status status = batch->Delete(kv_.get(), key);
   RAFTKV_CHECK(status.ok(), status.ToString());
+}
+
+// One seek saves a store of small values a lookup for each version.
+bool Compactor::MayHaveApartValues() const {
+  const std::string end = KeyAfterValues();
+  const rocksdb::Slice bound(end);
+  rocksdb::ReadOptions options;
+  options.total_order_seek = true;
+  options.iterate_upper_bound = &bound;
+  options.max_skippable_internal_keys = 1;
+  const auto it = OpenIterator(db_, kv_.get(), options);
+  it->Seek(std::string(1, kValueKind));
+  return it->Valid() || !it->status().ok();
 }
 
 // Asks only what is in memory. For a key with small values, that is usually the Bloom filters.

@@ -46,6 +46,7 @@ class Compactor {
               rocksdb::WriteBatch* batch);
   void Delete(const rocksdb::Slice& key, rocksdb::WriteBatch* batch) const;
   void RemoveTimes(int64_t from, int64_t below, rocksdb::WriteBatch* batch);
+  bool MayHaveApartValues() const;
   bool MayExist(const std::string& key) const;
 
   rocksdb::DB* db_;

@@ -51,7 +51,6 @@ Status MvccView::Cursor::ScanDisk(std::string_view begin, std::string_view end) 
     }
     if (has_version) RAFTKV_RETURN_IF_ERROR(DecodeVersion(data_key_, record_, revision, &version_));
     if (has_version && !version_.tombstone) {
-      if (version_.value.size() >= kApartValueBytes) view_->has_met_large_inline_value_ = true;
       version_.key = user_key_;
       unchecked_bytes_ += version_.apart_bytes;
       if (!Found(version_)) break;

@@ -209,8 +209,7 @@ Status MvccView::LoadValue(KeyVersion* version) {
   if (version->apart_bytes == 0) return Status::Ok();
   if (sliced_ != nullptr && sliced_->LoadValue(version, &value_)) return Status::Ok();
   bool is_loaded = false;
-  if (version->apart_bytes >= kApartValueBytes &&
-      (live_ == nullptr || !has_met_large_inline_value_)) {
+  if (version->apart_bytes >= kApartValueBytes) {
     RAFTKV_ASSIGN_OR_RETURN(is_loaded, SeekValue(version));
   }
   if (!is_loaded) RAFTKV_RETURN_IF_ERROR(GetValue(version));
@@ -274,7 +273,6 @@ Status MvccView::GetValue(KeyVersion* version) {
     return ErrValueMissing(DataKey(version->key, version->mod));
   }
   version->value = value_.assign(whole->value);
-  if (value_.size() >= kApartValueBytes) has_met_large_inline_value_ = true;
   return Status::Ok();
 }
 

@@ -109,9 +109,6 @@ class MvccView {
   // until the next read from this view.
   Status LoadValue(KeyVersion* version);
 
-  // Returns whether a read has met a large value that is not kept apart (value_mover.h).
-  bool has_met_large_inline_value() const { return has_met_large_inline_value_; }
-
   // Lets `may_go_on` end the scans of this view. It must outlive them; null or empty: nothing does.
   void Supervise(const MayGoOn* may_go_on) { may_go_on_ = may_go_on; }
   // Counts keys, and the bytes of their values. Returns kCancelled if the read is to end.
@@ -156,7 +153,6 @@ class MvccView {
   bool caches_blocks_ = true;
   bool fills_index_ = true;
   bool has_scanned_ = false;
-  bool has_met_large_inline_value_ = false;
   int64_t scanned_at_ = 0;  // the revision of the scan that is under way; 0: none is
   bool is_large_ = false;
   bool fills_cache_ = true;  // with a scan's values that are kept apart, or with a get's blocks
@@ -177,8 +173,9 @@ class MvccView {
   std::unique_ptr<rocksdb::Iterator> scan_;
   std::unique_ptr<rocksdb::Iterator> values_;
   std::string target_;  // scratch
-  std::string sought_;  // on the apply thread: the target of the seek from which `point_` has not moved
-  std::string value_;   // the last one that did not come from an iterator
+  std::string
+      sought_;  // on the apply thread: the target of the seek from which `point_` has not moved
+  std::string value_;  // the last one that did not come from an iterator
 };
 
 }  // namespace raftkv::store

@@ -1,7 +1,7 @@
 // Reads the applied state as format 1 has it: each version is one record, with its value.
 //
-// Members may differ in where they keep values (records/value_record.h). Snapshots, backups and
-// raftkv-dump read through this class, so they see the same records in either layout.
+// Snapshots, backups and raftkv-dump read through this class, so they see the same records whether or
+// not a store keeps its large values apart (records/value_record.h).
 #pragma once
 
 #include <memory>

@@ -9,11 +9,12 @@
 
 namespace raftkv::store {
 
-// Says where a member keeps large values (value_record.h).
+// Says where large values are (value_record.h). A node's start migrates the first two to the last
+// (store/format_migration.h).
 enum class ValueLayout : uint8_t {
-  kInline = 0,  // in the records of their versions; this is format 1
+  kInline = 0,  // in the records of their versions, as in format 1 and in every snapshot
   kMixed = 1,   // some are kept apart, and older ones may still be inline
-  kApart = 2,
+  kApart = 2,   // this is format 2
 };
 
 // This record is written in the same batch as the data it describes. All fields but `compacted_to`

@@ -49,20 +49,12 @@
 namespace raftkv::store {
 
 inline constexpr uint8_t kRecordVersion = 1;
-// The version of the applied record when the session limits are not the defaults. An older program,
-// which would use other limits, then refuses the state instead of diverging.
-inline constexpr uint8_t kAppliedVersionWithLimits = 2;
-// The version of the applied record once a lease was ever granted. An older program, which would
-// leave keys attached to leases it does not know, then refuses the state.
-inline constexpr uint8_t kAppliedVersionWithLeases = 3;
-// The version of the applied record once there was a user or a role. An older program, which would
-// let everybody do everything, then refuses the state.
-inline constexpr uint8_t kAppliedVersionWithAuth = 4;
-// The version of the applied record while it awaits a raise; the fields are those of version 4. An
-// older program, which would give out revisions a second time, then refuses the state.
-inline constexpr uint8_t kAppliedVersionAwaitingRaise = 5;
-// The version of the applied record once a value is kept apart. An older program, which could not
-// read that value, then refuses the state.
+// The later versions of the applied record. A store writes the last one. A snapshot has no layout, and
+// takes the lowest version that has all its fields.
+inline constexpr uint8_t kAppliedVersionWithLimits = 2;     // the limits are not the defaults
+inline constexpr uint8_t kAppliedVersionWithLeases = 3;     // a lease was ever granted
+inline constexpr uint8_t kAppliedVersionWithAuth = 4;       // there was a user or a role
+inline constexpr uint8_t kAppliedVersionAwaitingRaise = 5;  // has the fields of version 4
 inline constexpr uint8_t kAppliedVersionWithLayout = 6;
 
 // Says when a version was written: the store's revision, and the place within the transaction.

@@ -33,7 +33,6 @@ StatusOr<std::vector<std::string>> SnapshotSink::Finish() {
   RAFTKV_RETURN_IF_ERROR(check_.Finish());
   RAFTKV_RETURN_IF_ERROR(Close(&table_));
   RAFTKV_RETURN_IF_ERROR(Close(&values_));
-  RAFTKV_RETURN_IF_ERROR(WriteApplied());
   RAFTKV_RETURN_IF_ERROR(SyncDirectory(directory_, env_));
   return tables_;
 }
@@ -43,12 +42,13 @@ Status SnapshotSink::Write(std::string_view key, std::string_view record) {
   if (filter_ && !filter_(key, record, &replacement)) return Status::Ok();
   if (replacement) record = *replacement;
   if (key.starts_with(kDataKind)) return WriteVersion(key, record);
-  // No table may reach across the applied record or the values, which have tables of their own.
   if (key == AppliedKey()) {
-    applied_ = record;
-    return Close(&table_);
+    RAFTKV_ASSIGN_OR_RETURN(AppliedRecord applied, DecodeAppliedRecord(record));
+    applied.layout = ValueLayout::kApart;
+    return Put(key, EncodeAppliedRecord(applied), &table_);
   }
-  if (has_apart_ && key >= std::string(1, kValueKind) && !std::exchange(is_behind_values_, true)) {
+  // No table may reach across the values, which have tables of their own.
+  if (key >= std::string(1, kValueKind) && !std::exchange(is_behind_values_, true)) {
     RAFTKV_RETURN_IF_ERROR(Close(&table_));
   }
   return Put(key, record, &table_);
@@ -56,23 +56,14 @@ Status SnapshotSink::Write(std::string_view key, std::string_view record) {
 
 Status SnapshotSink::WriteVersion(std::string_view key, std::string_view record) {
   DataRecord version;
-  if (may_keep_apart_ && record.size() >= kApartValueBytes) {
+  if (record.size() >= kApartValueBytes) {
     RAFTKV_RETURN_IF_ERROR(DecodeCheckedDataRecord(key, record, &version));
   }
   if (version.value.size() < kApartValueBytes) return Put(key, record, &table_);
-  has_apart_ = true;
   std::string stub;
   EncodeStub(key, version, &stub);
   RAFTKV_RETURN_IF_ERROR(Put(key, stub, &table_));
   return Put(ValueKeyOf(key), record, &values_);
-}
-
-Status SnapshotSink::WriteApplied() {
-  if (applied_.empty()) return Status::Ok();  // the filter has left it out
-  RAFTKV_ASSIGN_OR_RETURN(AppliedRecord applied, DecodeAppliedRecord(std::exchange(applied_, {})));
-  applied.layout = has_apart_ ? ValueLayout::kApart : ValueLayout::kInline;
-  RAFTKV_RETURN_IF_ERROR(Put(AppliedKey(), EncodeAppliedRecord(applied), &table_));
-  return Close(&table_);
 }
 
 Status SnapshotSink::Put(std::string_view key, std::string_view record, Table* table) {

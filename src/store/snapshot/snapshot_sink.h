@@ -35,8 +35,6 @@ class SnapshotSink {
   SnapshotSink(std::string directory, std::optional<uint64_t> id, Filter filter = nullptr,
                rocksdb::Env* env = nullptr);
 
-  // Makes tables of format 1 (see MayKeepValuesApart). Call it before the first chunk.
-  void KeepValuesInline() { may_keep_apart_ = false; }
   // These work as in SnapshotCheck.
   void ExpectDigest(DigestKind kind) { check_.ExpectDigest(kind); }
   void SkipDigest() { check_.SkipDigest(); }
@@ -64,7 +62,6 @@ class SnapshotSink {
 
   Status Write(std::string_view key, std::string_view record);
   Status WriteVersion(std::string_view key, std::string_view record);
-  Status WriteApplied();
   Status Put(std::string_view key, std::string_view record, Table* table);
   Status Close(Table* table);
 
@@ -72,11 +69,8 @@ class SnapshotSink {
   const Filter filter_;
   rocksdb::Env* const env_;
   SnapshotCheck check_;
-  bool may_keep_apart_ = true;
   Table table_;
-  Table values_;         // for the values that are kept apart, which come with their keys
-  std::string applied_;  // is written last, because it says whether there are such values
-  bool has_apart_ = false;
+  Table values_;  // for the values that are kept apart, which come with their keys
   bool is_behind_values_ = false;
   std::vector<std::string> tables_;
   uint64_t bytes_ = 0;

@@ -99,19 +99,6 @@ StatusOr<bool> SnapshotSource::Next(std::string* chunk) {
   return true;
 }
 
-bool SnapshotSource::UseDigest(DigestKind kind) {
-  if (kind == digest_.kind()) return false;
-  digest_ = StreamDigest(kind);
-  next_chunk_ = 0;
-  it_.reset();
-  next_key_.clear();
-  starts_.clear();
-  trailer_.reset();
-  tally_ = {};
-  records_ = 0;
-  return true;
-}
-
 Status SnapshotSource::Rewind(uint64_t number) {
   if (number == next_chunk_) return Status::Ok();
   if (number > starts_.size()) {

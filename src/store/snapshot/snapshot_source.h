@@ -35,9 +35,8 @@ class SnapshotSource {
   // Continues with chunk `number`, which must have been read before (or be the next). The chunks
   // contain the same bytes again. Used after a connection broke.
   Status Rewind(uint64_t number);
-  // Chooses the trailer's digest, which is SHA-256 at first. Returns true if that is a change. The
-  // source then begins again, as if no chunk had been read.
-  bool UseDigest(DigestKind kind);
+  // Chooses the trailer's digest, which is otherwise SHA-256. Call it before the first chunk.
+  void UseDigest(DigestKind kind) { digest_ = StreamDigest(kind); }
   uint64_t next_chunk() const { return next_chunk_; }
 
  private:

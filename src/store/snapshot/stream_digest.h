@@ -13,10 +13,10 @@ struct XXH3_state_s;
 namespace raftkv::store {
 
 enum class DigestKind : uint8_t {
-  // What files hold, and all that versions before 0.3.0 know.
+  // What files hold.
   kSha256,
   // XXH3's 128 bits, big-endian, and then zeros. It finds accidental damage at far less cost.
-  // It is only for transfers whose two ends have agreed on it, and is never stored.
+  // It is only for transfers, and is never stored.
   kQuick,
 };
 

@@ -7,16 +7,17 @@ import time
 
 import pytest
 from harness import golden, interface, releases
-from harness.auth import log_in_root
+from harness.auth import ROOT_PASSWORD, log_in_root
 from harness.backups import QUICK, series_in, wait_backed_up
 from harness.client import error_of
 from harness.cluster import BIN_DIR
-from harness.dump import raftkv_dump
+from harness.dump import fingerprint, raftkv_dump
 from harness.tools import raftkvctl, restore
 
 pytestmark = [pytest.mark.raftkv_only, pytest.mark.insecure("early releases lack TLS and logins")]
 
 _WITH_CONTINUOUS_BACKUP = releases.commits()[3:]  # The feature came with the fourth release.
+_WITH_TIMES = releases.commits()[3:]
 _WITH_HISTORY_IDS = releases.commits()[4:]
 _WITH_LINEAGE = releases.commits()[5:]
 
@@ -67,6 +68,46 @@ def test_its_directory_opens(release, make_cluster, tmp_path):
         client.put(b"new", b"v")
         assert client.delete(b"new").header.revision == served["revision"] + 2 * start
         assert node.stop()[0] == 0
+
+
+def lasting_records(snapshot):
+    """Leaves out what every start writes anew: the applied record, the members' attributes and the calendar."""
+    return {key: record for key, record in golden.records_of(snapshot).items() if key[:1] not in b"am" and key != b"t"}
+
+
+def assert_has_the_records_of(release, node, tmp_path):
+    """The release's own program has made its backup, from the directory that it has recorded."""
+    login = [f"--user=root:{ROOT_PASSWORD}"] if golden.served_by(release)["rights"] else []
+    raftkvctl([node], *login, "snapshot", "save", tmp_path / "now.db")
+    then = lasting_records(release / "backup.db")
+    assert {key[:1] for key in then} >= {b"d", b"r", b"s"}
+    now = lasting_records(tmp_path / "now.db")
+    if release.name not in _WITH_TIMES:  # Replaying their logs gives those revisions a time.
+        now = {key: record for key, record in now.items() if key[:1] != b"t"}
+    assert now == then
+
+
+@pytest.mark.journey
+def test_its_directory_is_equal_record_by_record_after_the_migration(release, make_cluster, tmp_path):
+    (node,) = make_cluster(1).nodes
+    golden.unpack_directory(release, node.data_dir)
+
+    def listed():
+        """Returns the lines of each listing but the first, which has the position in the log."""
+        commands = (["keys", "--history", "--values"], ["leases", "--keys"], ["users"], ["sessions"])
+        return [raftkv_dump(*command, node.data_dir, "--replay", "--through", "last").splitlines()[1:]
+                for command in commands]
+
+    files = fingerprint(node.data_dir)
+    before = listed()
+    assert fingerprint(node.data_dir) == files
+    for _ in range(2):
+        assert_has_the_records_of(release, node.start().wait_ready(), tmp_path)
+        assert node.stop()[0] == 0
+        assert listed() == before
+    assert golden.meta_of(BIN_DIR, node.data_dir)["format_version"] == 2
+    raftkv_dump("verify", "--deep", node.data_dir)
+    assert node.log_text().count("migrating to format 2") <= 1
 
 
 @pytest.mark.journey

@@ -1,5 +1,6 @@
 """Golden files: has a release's programs write a directory, backups and an export, and describes a node's data."""
 
+import io
 import json
 import random
 import subprocess
@@ -179,6 +180,26 @@ def write(bin_dir, out):
 def served_by(folder):
     """Returns what the node served before it was killed."""
     return json.loads((folder / "served.json").read_text(encoding="ascii"))
+
+
+def _read_bytes(stream):
+    """Reads a varint, and as many bytes."""
+    size = shift = 0
+    while (byte := stream.read(1)[0]) >= 128:
+        size, shift = size | (byte - 128) << shift, shift + 7
+    return stream.read(size | byte << shift)
+
+
+def records_of(snapshot):
+    """Returns the stored bytes of all records in a snapshot file, by their keys. It uses none of raftkv's code."""
+    records, file = {}, io.BytesIO(snapshot.read_bytes())
+    assert file.read(8) == b"RAFTKVSN"
+    while chunk := file.read(int.from_bytes(file.read(4), "little")):
+        body = io.BytesIO(chunk[13:] if chunk[12] == 2 else b"")
+        while body.tell() < len(body.getvalue()):
+            key = _read_bytes(body)
+            records[key] = _read_bytes(body)
+    return records
 
 
 def _unpack(archive, target):

@@ -122,9 +122,6 @@ def test_a_long_log_with_a_cut_off_write_starts_under_a_small_limit(make_cluster
     # With these flags nothing is flushed, as if applying had been slow.
     node.start(replay_bytes_max=1 << 32, replay_ms_max=600_000, memtable_bytes=1 << 30,
                memory_limit_bytes=None).wait_ready()
-    # An earlier value would be stored in format 1 and then migrated, which flushes the log.
-    wait_until(lambda: node.metric("raftkv_feature_level") == node.metric("raftkv_supported_feature_level"),
-               "the new cluster has reached its feature level")
 
     def write(writer):
         for number in range(writer, 80, writers):

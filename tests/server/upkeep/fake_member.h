@@ -63,7 +63,6 @@ struct FakeMember : LocalMember {
   void CutLog(Index) override { FAIL() << "unexpected CutLog"; }
   void ReadBarrier(Done) override { FAIL() << "unexpected ReadBarrier"; }
   void LimitCompaction(std::function<bool()>) override { FAIL() << "unexpected LimitCompaction"; }
-  void MoveValues(size_t) override { FAIL() << "unexpected MoveValues"; }
   const datadir::Directory& data() const override {
     CheckFailed(__FILE__, __LINE__, "data()", "a fake member has no database");
   }

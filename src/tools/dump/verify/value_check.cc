@@ -25,7 +25,7 @@ void CheckValuesKeptApart(store::Engine* engine, store::ValueLayout layout, Find
     };
     if (layout == store::ValueLayout::kInline) {
       report("a value is kept apart, but the applied record says that none is",
-             "an older version of raftkv would take the directory for one that it can read");
+             "the applied record is not the one that was written with these values");
       return;
     }
     const rocksdb::Status found = engine->db()->Get({}, kv.get(), data_key, &stub);
