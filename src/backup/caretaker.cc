@@ -38,11 +38,6 @@ Status Caretaker::DeleteNeedless() {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<MarkName> marks, ListMarks(place_, own_.name));
   std::vector<std::string> paths;
   for (size_t i = kMarksKept; i < marks.size(); ++i) paths.push_back(marks[i].Path(own_.name));
-  // Version 0.3.0 would judge the series' age by that file, which is no longer written.
-  if (!own_.id().none() && own_.label.history.origin == HistoryOrigin::kAdopted &&
-      std::exchange(without_latest_, own_.name) != own_.name) {
-    paths.push_back(LatestPath(own_.name));
-  }
   if (is_whole_) {
     const int64_t settled_ms = now_ms_ - static_cast<int64_t>(options_.grace_ms);
     for (const auto& file : CoveredFiles(own_.changes, read_back_.IntactSince(own_, settled_ms))) {

@@ -56,7 +56,6 @@ class Caretaker {
   int64_t now_ms_ = 0;
   bool is_whole_ = false;
   Index merged_to_;
-  std::string without_latest_;  // the series from which that file was deleted
   std::vector<Series> others_;  // outlines, which are kept because requests cost money
   int64_t others_read_ms_ = 0;
   int64_t refused_ms_ = 0;  // when the place last refused to delete needless files

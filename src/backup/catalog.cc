@@ -96,7 +96,7 @@ Status TakeNewestMark(Place* place, Series* series) {
   return Status::Ok();
 }
 
-// During an upgrade, leaders of both formats take turns in one series.
+// A series that was begun in format 1 has marks too, if a later version has written to it.
 Status TakeLatestOfFormat1(Place* place, Series* series) {
   StatusOr<Latest> old = ReadDecoded(place, LatestPath(series->name), DecodeLatest);
   if (!old.ok() && !IsFaultOfFile(old.status())) return old.status();
@@ -256,7 +256,7 @@ StatusOr<Series> ReadMarks(Place* place, const std::string& name) {
     RAFTKV_RETURN_IF_ERROR(TakeNewestMark(place, &series));
     if (series.mark_name.number == 0 || series.latest_fault.code() != Code::kNotFound) break;
   }
-  // A history gets its id only when no member writes format 1 any more.
+  // A history got its id only when no member wrote format 1 any more.
   if (series.id().none()) RAFTKV_RETURN_IF_ERROR(TakeLatestOfFormat1(place, &series));
   return series;
 }

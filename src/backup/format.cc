@@ -241,7 +241,7 @@ uint64_t Changes::bytes() const {
   return sum;
 }
 
-std::string EncodeChanges(const Changes& changes, bool is_compressed) {
+std::string EncodeChanges(const Changes& changes) {
   std::string body;
   AppendLengthPrefixed(&body, changes.calendar.Encode());
   body.reserve(body.size() + changes.bytes() + 16);
@@ -251,7 +251,7 @@ std::string EncodeChanges(const Changes& changes, bool is_compressed) {
     body.push_back(static_cast<char>(entry.kind));
     AppendLengthPrefixed(&body, entry.bytes());
   }
-  return SealFile(kChangesMagic, body, is_compressed);
+  return SealFile(kChangesMagic, body, /*is_compressed=*/true);
 }
 
 StatusOr<Changes> DecodeChanges(const ChangesFile& file, std::string_view bytes) {
@@ -280,10 +280,6 @@ StatusOr<Changes> DecodeChanges(const ChangesFile& file, std::string_view bytes)
     return Status(Code::kCorruption, "it holds other entries than its name says");
   }
   return changes;
-}
-
-std::string EncodeLatest(const Latest& latest) {
-  return SealFile(kLatestMagic, BodyOfLatest(latest), /*is_compressed=*/false);
 }
 
 StatusOr<Latest> DecodeLatest(std::string_view bytes) {

@@ -155,9 +155,8 @@ inline constexpr uint64_t kMarkBytesMax = 2 << 20;
 
 // The decoders return kCorruption for a file that is cut off or altered, and kFailedPrecondition for
 // one that a newer version wrote. Their messages don't name the file.
-std::string EncodeChanges(const Changes& changes, bool is_compressed);
+std::string EncodeChanges(const Changes& changes);
 StatusOr<Changes> DecodeChanges(const ChangesFile& file, std::string_view bytes);
-std::string EncodeLatest(const Latest& latest);
 StatusOr<Latest> DecodeLatest(std::string_view bytes);
 std::string EncodeMark(const Mark& mark);
 StatusOr<Mark> DecodeMark(std::string_view bytes);  // without its name

@@ -14,7 +14,7 @@ FullCopy CopyOfState(const store::AppliedRecord& applied) {
 }  // namespace
 
 StatusOr<uint64_t> WriteFullCopy(Place* place, const std::string& series,
-                                 const store::SnapshotHeader& header, bool is_compressed,
+                                 const store::SnapshotHeader& header,
                                  const std::function<Status(const store::WritePiece&)>& produce) {
   RAFTKV_ASSIGN_OR_RETURN(
       const std::unique_ptr<Upload> upload,
@@ -24,14 +24,10 @@ StatusOr<uint64_t> WriteFullCopy(Place* place, const std::string& series,
     bytes += piece.size();
     return upload->Write(piece);
   };
-  if (is_compressed) {
-    store::ZstdWriter zstd(write);
-    RAFTKV_RETURN_IF_ERROR(write(store::kCompressedSnapshotMagic));
-    RAFTKV_RETURN_IF_ERROR(produce([&zstd](std::string_view piece) { return zstd.Add(piece); }));
-    RAFTKV_RETURN_IF_ERROR(zstd.Finish());
-  } else {
-    RAFTKV_RETURN_IF_ERROR(produce(write));
-  }
+  store::ZstdWriter zstd(write);
+  RAFTKV_RETURN_IF_ERROR(write(store::kCompressedSnapshotMagic));
+  RAFTKV_RETURN_IF_ERROR(produce([&zstd](std::string_view piece) { return zstd.Add(piece); }));
+  RAFTKV_RETURN_IF_ERROR(zstd.Finish());
   RAFTKV_RETURN_IF_ERROR(upload->Finish());
   return bytes;
 }

@@ -17,7 +17,7 @@ using OnBytesRead = std::function<Status(uint64_t bytes)>;
 
 // Writes a full copy of the state `header`, whose bytes `produce` gives. Returns the bytes written.
 StatusOr<uint64_t> WriteFullCopy(Place* place, const std::string& series,
-                                 const store::SnapshotHeader& header, bool is_compressed,
+                                 const store::SnapshotHeader& header,
                                  const std::function<Status(const store::WritePiece&)>& produce);
 
 // Reads and checks all of a copy. Errors name it. `sink` and `on_read` may be null.

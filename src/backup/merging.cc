@@ -30,8 +30,7 @@ StatusOr<bool> MergeFront(Place* place, const std::string& series,
   *run = run->subspan(parts);
   if (parts > 1) {
     const ChangesFile file{merged.entries.front().index, merged.entries.back().index};
-    const Status written =
-        WriteWhole(place, file.Path(series), EncodeChanges(merged, /*is_compressed=*/true));
+    const Status written = WriteWhole(place, file.Path(series), EncodeChanges(merged));
     if (written.code() != Code::kAlreadyExists) RAFTKV_RETURN_IF_ERROR(written);
   }
   return bytes >= bytes_max;

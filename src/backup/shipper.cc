@@ -35,13 +35,6 @@ StatusOr<std::vector<Entry>> Shipper::ReadBatch(Index from, Index applied) const
   return batch;
 }
 
-// Histories came with the version that compresses, and one gets its id when all members have that.
-bool Shipper::MayCompress() const {
-  const ClusterHistory history = source_->history();
-  return !history.id.none() || history.origin == HistoryOrigin::kRestored ||
-         source_->membership().info.size() == 1;
-}
-
 Status Shipper::ShipFiles(Index applied) {
   if (Mutated(Mutation::kShipUncommitted) && ReadLog(applied + 1, applied + 1, 0).ok()) ++applied;
   while (true) {
@@ -50,7 +43,7 @@ Status Shipper::ShipFiles(Index applied) {
     if (changes.entries.empty()) return Status::Ok();
     changes.calendar = source_->calendar();
     const ChangesFile file{at_.next, changes.entries.back().index};
-    const std::string bytes = EncodeChanges(changes, MayCompress());
+    const std::string bytes = EncodeChanges(changes);
     if (Mutated(Mutation::kFailedPutCounts)) at_.next = file.last + 1;
     Status written = WriteWhole(place_, file.Path(series()), bytes);
     if (written.code() == Code::kAlreadyExists) {
@@ -150,8 +143,6 @@ Status Shipper::WriteMark(const store::AppliedRecord& applied, uint64_t clock_ms
   label.key_id = place_->key_id();
   if (label.lost_ms == kLostJustNow) label.lost_ms = latest.time_ms();
   name = {std::max(name.index, applied.position.index), name.number + 1, latest.time_ms()};
-  // For the tools of version 0.3.0, during an upgrade. Nothing of this version needs it.
-  if (!MayCompress()) (void)WriteWhole(place_, LatestPath(series()), EncodeLatest(latest));
   return WriteWhole(place_, name.Path(series()), EncodeMark(at_.mark));
 }
 

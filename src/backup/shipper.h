@@ -24,7 +24,6 @@ namespace raftkv::backup {
 struct KeyVotes {
   size_t same = 1;
   size_t other = 0;
-  size_t untold = 0;  // of `same`: those of older versions, which are only assumed to
 };
 
 // Shows the member to the shipper.
@@ -97,8 +96,6 @@ class Shipper {
   // A copy must not be written before Ship has succeeded with its state.
   bool IsCopyDue(uint64_t clock_ms) const;
   void OnCopyWritten();
-  // Returns false while a member may lead whose version can't read compressed files.
-  bool MayCompress() const;
   // Returns whether a listing since the last call has lacked a file, or shown it with another size.
   bool TakeSuspicion() { return std::exchange(is_suspicious_, false); }
   uint64_t bytes_written() const { return bytes_written_; }

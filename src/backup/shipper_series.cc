@@ -109,7 +109,7 @@ Status Shipper::CheckKey(const std::vector<Series>& own) {
     // A member that has the former key as an old one was told to change it.
     has_wrong_key_ = !HasOwnKey(newest->label) && votes.other >= votes.same;
   } else {
-    has_wrong_key_ = votes.other + votes.untold > 0;
+    has_wrong_key_ = votes.other > 0;
   }
   if (!has_wrong_key_) return Status::Ok();
   return {Code::kFailedPrecondition,
@@ -129,7 +129,6 @@ Status Shipper::FindSeries(const store::AppliedRecord& applied) {
     if (is_owned && IsRollbackOf(history, series.id())) label.inherited.insert(series.name);
     if (!series.id().none() && !history.id.none() && series.id() != history.id) return true;
     if (is_owned && series.has_label) label.inherited.insert(series.name);
-    // This also keeps older versions from taking the two for one backup.
     if (!is_owned && (series.has_label || series.latest)) label.diverged_from.insert(series.name);
     return !is_owned;
   });

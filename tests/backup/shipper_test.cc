@@ -6,10 +6,24 @@
 #include <map>
 
 #include "backup/shipping.h"
+#include "common/coding.h"
 #include "common/rng.h"
+#include "store/snapshot/sha256.h"
 
 namespace raftkv::backup {
 namespace {
+
+// Returns the file `latest` as version 0.3.0 wrote it.
+std::string LatestOfFormat1(const Latest& latest) {
+  std::string file = "RAFTKVLT\1";
+  AppendLengthPrefixed(&file, latest.calendar.Encode());
+  AppendVarint(&file, latest.last_file.first.value());
+  AppendVarint(&file, latest.last_file.last.value());
+  AppendLengthPrefixed(&file, latest.newest_copy);
+  AppendVarint(&file, static_cast<uint64_t>(latest.revision));
+  AppendVarint(&file, latest.clock_ms);
+  return file + store::Sha256().Digest(file);
+}
 
 TEST(Shipper, ANewLeaderCountsTheBytesThatOthersShipped) {
   Shipping s;
@@ -143,7 +157,7 @@ TEST(Retention, AnOlderSeriesGoesOnlyWhenItHasExpiredAndTheNewOneIsWhole) {
   s.Copy();
   const Series old = s.Own();
   const std::string foreign = NameSeries({ClusterId(8), kWallMs}, 1);
-  s.place.Put(LatestPath(foreign), EncodeLatest(*old.latest));
+  s.place.Put(LatestPath(foreign), LatestOfFormat1(*old.latest));
   const std::string of_unknown_age = NameSeries({kCluster, kWallMs}, 99);
   s.place.Put(old.copies.front().Path(of_unknown_age), "copy");
   s.Put();
@@ -192,7 +206,7 @@ TEST(Histories, ASeriesOfAnOlderVersionExpiresOnlyIfTheLogHasContinuedIt) {
     Shipping s;
     s.Put();
     s.Copy();
-    s.place.Put(LatestPath(s.shipper->series()), EncodeLatest(*s.Own().latest));
+    s.place.Put(LatestPath(s.shipper->series()), LatestOfFormat1(*s.Own().latest));
     s.RemoveMarks();
     s.Restart();
     if (is_continued) {

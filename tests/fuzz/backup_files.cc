@@ -33,19 +33,15 @@ void TryChanges(const backup::ChangesFile& file, const std::string& bytes) {
   const StatusOr<backup::Changes> changes = backup::DecodeChanges(file, bytes);
   if (!changes.ok()) return;
   Require(changes->entries.size() == file.last - file.first + 1, "entries are missing");
-  const std::string encoded = backup::EncodeChanges(*changes, /*is_compressed=*/true);
+  const std::string encoded = backup::EncodeChanges(*changes);
   const StatusOr<backup::Changes> again = backup::DecodeChanges(file, encoded);
-  Require(again.ok() && backup::EncodeChanges(*again, true) == encoded,
-          "changes can't be read back");
+  Require(again.ok() && backup::EncodeChanges(*again) == encoded, "changes can't be read back");
 }
 
 void TryLatest(const std::string& bytes) {
   const StatusOr<backup::Latest> latest = backup::DecodeLatest(bytes);
   if (!latest.ok()) return;
   Require(!latest->calendar.empty(), "latest has no calendar");
-  const std::string encoded = backup::EncodeLatest(*latest);
-  const StatusOr<backup::Latest> again = backup::DecodeLatest(encoded);
-  Require(again.ok() && backup::EncodeLatest(*again) == encoded, "latest can't be read back");
 }
 
 void TryMark(const std::string& bytes) {

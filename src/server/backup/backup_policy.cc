@@ -9,12 +9,8 @@ MemberPolicies::MemberPolicies(Membership members, std::span<const etcdserverpb:
     : members_(std::move(members)), own_key_(own.key_id), told_{{self, own}} {
   for (const etcdserverpb::Member& member : published) {
     const NodeId id(member.id());
-    if (id == self || !members_.Contains(id)) continue;
-    if (member.backup_policy().empty()) {
-      older_.insert(id);
-    } else {
-      std::istringstream(member.backup_policy()) >> told_[id].retention_ms >> told_[id].key_id;
-    }
+    if (id == self || !members_.Contains(id) || member.backup_policy().empty()) continue;
+    std::istringstream(member.backup_policy()) >> told_[id].retention_ms >> told_[id].key_id;
   }
 }
 
@@ -31,18 +27,15 @@ backup::KeyVotes MemberPolicies::CountKeys() const {
   for (const NodeId id : members_.voters) {
     const auto told = told_.find(id);
     if (told != told_.end() && told->second.retention_ms == 0) continue;
-    // A member that has never published is about to, but one of an older version never will.
-    const bool is_same =
-        told != told_.end() ? told->second.key_id == own_key_ : older_.contains(id);
+    // A member that has not published its policy is about to.
+    const bool is_same = told != told_.end() && told->second.key_id == own_key_;
     ++(is_same ? votes.same : votes.other);
-    votes.untold += older_.count(id);
   }
   return votes;
 }
 
 std::vector<NodeId> MemberPolicies::VotersWithOtherKey() const {
   std::vector<NodeId> voters;
-  std::ranges::set_intersection(older_, members_.voters, std::back_inserter(voters));
   for (const auto& [id, policy] : told_) {
     if (members_.IsVoter(id) && policy.retention_ms != 0 && policy.key_id != own_key_)
       voters.push_back(id);

@@ -24,9 +24,6 @@ class MemberPolicies {
   MemberPolicies(Membership members, std::span<const etcdserverpb::Member> published, NodeId self,
                  const BackupPolicy& own);
 
-  // Returns whether a member runs a version that publishes no policy.
-  bool has_older_member() const { return !older_.empty(); }
-
   // Returns the longest retention. `recorded_ms` stands in for voters that have told none.
   uint64_t Retention(uint64_t recorded_ms) const;
 
@@ -38,7 +35,6 @@ class MemberPolicies {
   Membership members_;
   std::string own_key_;
   std::map<NodeId, BackupPolicy> told_;
-  std::set<NodeId> older_;
 };
 
 }  // namespace raftkv::server

@@ -118,8 +118,7 @@ Status ContinuousBackup::ShipLastWrites() {
   FollowRole();
   if (!LeadsAlone()) {
     const peer::v1::BackupNote known = progress_.ToNote(executor_->Now());
-    // A leader of version 0.3.0 does not name its series.
-    if (calendar().empty() || (known.series().empty() && known.index() > 0)) return Status::Ok();
+    if (calendar().empty()) return Status::Ok();
     if (!known.has_full_copy()) return {Code::kUnavailable, "no full copy is known to be there"};
     return shipper_.ShipRest(known.series(), Index(known.index()), member_->applied());
   }

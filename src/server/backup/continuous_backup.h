@@ -73,7 +73,6 @@ class ContinuousBackup final : private backup::ShipperSource {
     int64_t now_ms = 0;
     int64_t copied_revision = 0;
     bool has_new_copy = false;
-    bool may_merge = false;
     uint64_t recorded_retention_ms = 0;
     uint64_t wanted_retention_ms = 0;
   };
@@ -137,7 +136,7 @@ class ContinuousBackup final : private backup::ShipperSource {
   void CopyIfDue(uint64_t clock_ms);
   Status BeginCopy();
   Status MayCopy(Term term, bool is_needed) const;
-  Status RunCopy(const std::string& series, Backup* state, bool is_compressed,
+  Status RunCopy(const std::string& series, Backup* state,
                  const std::function<Status()>& may_go_on);
   void EndCopy(const std::string& series, const Status& status);
   void PassIfDue();

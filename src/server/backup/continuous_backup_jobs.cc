@@ -38,17 +38,15 @@ Status ContinuousBackup::BeginCopy() {
   RAFTKV_RETURN_IF_ERROR(shipper_.Ship(state->header().applied));
   NoteShipped();
   if (shipper_.series() != series) return ErrNotNow();
-  copy_thread_->Post([this, term, series, is_needed, is_compressed = shipper_.MayCompress(),
-                      state = std::move(state)]() mutable {
-    const Status status =
-        RunCopy(series, state.get(), is_compressed, [&] { return MayCopy(term, is_needed); });
+  copy_thread_->Post([this, term, series, is_needed, state = std::move(state)]() mutable {
+    const Status status = RunCopy(series, state.get(), [&] { return MayCopy(term, is_needed); });
     state.reset();
     Post(term, [this, series, status] { EndCopy(series, status); });
   });
   return Status::Ok();
 }
 
-Status ContinuousBackup::RunCopy(const std::string& series, Backup* state, bool is_compressed,
+Status ContinuousBackup::RunCopy(const std::string& series, Backup* state,
                                  const std::function<Status()>& may_go_on) {
   const Clock::time_point begin = executor_->Now();
   // A member that was killed may have left most of a copy. Without the right to look for that, the
@@ -64,9 +62,8 @@ Status ContinuousBackup::RunCopy(const std::string& series, Backup* state, bool 
       return write(piece);
     });
   };
-  RAFTKV_ASSIGN_OR_RETURN(
-      const uint64_t bytes,
-      backup::WriteFullCopy(&place_, series, state->header(), is_compressed, produce));
+  RAFTKV_ASSIGN_OR_RETURN(const uint64_t bytes,
+                          backup::WriteFullCopy(&place_, series, state->header(), produce));
   progress_.AddWritten(bytes, /*copies=*/1);
   LogEvent(EventKind::kBackup, LogLevel::kInfo,
            "wrote a full copy for the backup revision={} bytes={} seconds={:.1f}",
@@ -120,7 +117,6 @@ void ContinuousBackup::PassIfDue() {
       .now_ms = static_cast<int64_t>(clock_ms) + calendar().offset_ms(),
       .copied_revision = shipper_.copies().empty() ? 0 : shipper_.copies().back().revision,
       .has_new_copy = planner_.has_unread_copy(),
-      .may_merge = shipper_.MayCompress(),
       .recorded_retention_ms = recorded_ms,
       .wanted_retention_ms = std::max(Policies().Retention(recorded_ms), is_new ? recorded_ms : 0)};
   pass_thread_->Post([this, pass] {
@@ -169,7 +165,7 @@ void ContinuousBackup::RunPass(const Pass& pass) {
   }
   if (pass.term != term_.load()) return;
   note(BackupWork::kDeleting, caretaker_.Delete(pass.seen));
-  const Status merged = pass.may_merge ? caretaker_.Merge() : Status::Ok();
+  const Status merged = caretaker_.Merge();
   note(BackupWork::kMerging, merged);
   if (merged.code() == Code::kCorruption) Post(pass.term, [this] { planner_.OnSuspicion(); });
   note(BackupWork::kReadingOlder, caretaker_.CheckOlder());

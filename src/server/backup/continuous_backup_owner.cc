@@ -98,10 +98,6 @@ Status ContinuousBackup::BeginHistoryAfterRollback(int64_t backup_revision) {
   LogEvent(EventKind::kRepair, LogLevel::kError,
            "rollback: raised the revision from {} to {}, because the backup has reached {}",
            before.revision, raise.revision(), backup_revision);
-  // An older version would refuse the calls of members with a new history id, also after going back
-  // from a held upgrade.
-  if (Policies().has_older_member() || member_->feature_level() < store::kFeatureLevelOfSlices)
-    return Status::Ok();
   member_->identity().history->Set(
       RolledBackHistory(history(), before.position, before.revision, now_ms, HistoryId(Random())));
   publish_attributes_();
