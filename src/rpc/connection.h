@@ -165,10 +165,6 @@ class Connection {
     uint32_t calls_max = 20'000;          // the most calls that a client may have open
     size_t message_bytes_max = 4 << 20;   // the limit for one incoming message
     size_t header_bytes_max = 256 << 10;  // the limit for the headers of one call
-    // The limit on the memory for the headers and messages of all calls. They pile up when the
-    // other side is slow to send or to read. Above the limit, new calls are refused. Calls that
-    // send more are ended only if what was received exceeds it alone.
-    size_t buffered_bytes_max = 256 << 20;
     // How much the other side may send ahead on one call. A round trip carries about half of it.
     int32_t stream_window = kStreamWindow;
     // HTTP/2 settings that are sent besides the usual ones. The other side ignores those that it
@@ -180,8 +176,11 @@ class Connection {
     std::function<void()> wants_to_send;
     // Says whether the process can spare so much more memory for a large message. May be null.
     std::function<bool(size_t bytes)> has_room_for;
-    std::function<void()> on_full;  // hears of each refusal for `buffered_bytes_max`; may be null
-    Traffic* traffic = nullptr;     // may be null
+    // Says whether the headers and messages of all calls are too much with this size. They pile up when
+    // the other side is slow to send or to read. New calls are then refused. Calls that send more are
+    // ended only if what was received is too much alone. May be null.
+    std::function<bool(size_t bytes)> is_full_with;
+    Traffic* traffic = nullptr;  // may be null
   };
 
   Connection(std::unique_ptr<ByteStream> bytes, Options options);
@@ -233,9 +232,7 @@ class Connection {
 
   // Returns whether a call must be refused because the connection would hold `bytes`.
   bool IsFullWith(size_t bytes) const {
-    if (bytes <= options_.buffered_bytes_max) return false;
-    if (options_.on_full) options_.on_full();
-    return true;
+    return options_.is_full_with && options_.is_full_with(bytes);
   }
   void Add(Stream* stream, int32_t id);
   void Close(Stream* stream);

@@ -12,6 +12,7 @@
 #include "common/log.h"
 #include "rpc/connect.h"
 #include "server/admission/rooms/memory_hold.h"
+#include "server/admission/rooms/port_room.h"
 
 namespace raftkv::rpc {
 namespace {
@@ -38,7 +39,7 @@ class Server::Client final : public EventLoop::Socket {
                      .accept = [this] { return Accept(); },
                      .wants_to_send = [this] { FlushSoon(); },
                      .has_room_for = [this](size_t bytes) { return HasRoomFor(bytes); },
-                     .on_full = [this] { server_->room_->NoteRefusal(holder()); },
+                     .is_full_with = [this](size_t bytes) { return IsFullWith(bytes); },
                      .traffic = &server->traffic_}) {
     NoticeSilence(socket_, kClientSilenceMax);
     begin_timer_ = server_->loop_->SetTimer(EventLoop::Clock::now() + kBeginMax, [this] {
@@ -102,6 +103,7 @@ class Server::Client final : public EventLoop::Socket {
     buffers_.Resize(buffered_bytes_);
   }
 
+  bool IsFullWith(size_t bytes) { return server_->room_->IsConnectionFull(bytes, holder()); }
   bool HasRoomFor(size_t bytes) {
     buffers_.SetHolder(holder());
     CountBuffered();
@@ -168,12 +170,13 @@ void Server::Take(Accepted accepted) {
 }
 
 bool Server::MakeRoomFor(const Accepted& accepted) {
-  if (options_.connections_max == 0 || clients_.size() < options_.connections_max) return true;
-  Client* const first = std::ranges::min(clients_, {}, &Client::rank);
-  if (accepted.slot != nullptr) accepted.slot->ReportFullServer(/*is_refused=*/first->has_calls());
-  if (first->has_calls()) return false;
-  Remove(first);
-  return true;
+  if (options_.connections_max == 0) return true;
+  return AdmitAtPort(clients_.size(), options_.connections_max, accepted.slot.get(), [this] {
+    Client* const first = std::ranges::min(clients_, {}, &Client::rank);
+    if (first->has_calls()) return false;
+    Remove(first);
+    return true;
+  });
 }
 
 void Server::Add(Accepted accepted) {

@@ -61,8 +61,11 @@ class Pipe {
     at_server.accept = std::move(accept);
     at_server.message_bytes_max = message_bytes_max;
     at_server.header_bytes_max = 20'000;
-    at_server.buffered_bytes_max = 20 << 20;
-    at_server.on_full = [this] { ++refusals; };
+    at_server.is_full_with = [this](size_t bytes) {
+      const bool is_full = bytes > (20 << 20);
+      if (is_full) ++refusals;
+      return is_full;
+    };
     server = std::make_unique<Connection>(
         std::make_unique<PipeEnd>(&to_server_, &to_client_, &rng_), std::move(at_server));
     Connection::Options at_client;

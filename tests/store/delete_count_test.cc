@@ -53,21 +53,6 @@ TEST_F(DeleteCountTest, CountsTheirBytesToo) {
   EXPECT_TRUE(Refused(DeleteOf("long", "m"), {.key_bytes_max = 1003}));
 }
 
-TEST_F(DeleteCountTest, AMemoryLimitCountsKeysAndTheirBytesTogether) {
-  MvccView view = MvccView::ForAll(node_.engine().db(), node_.engine().kv());
-  const auto check = [&](uint64_t memory_max) {
-    return CheckDeletes(&view, node_.store().revision(), DeleteOf("a", "d"),
-                        {.memory_max = memory_max});
-  };
-  const uint64_t needed = 3 * (kVersionBytes + kVersionKeys);
-  EXPECT_EQ(check(needed), Status::Ok());
-  const Status refusal = ErrTooManyDeletes(2, 2);
-  EXPECT_EQ(check(needed - 1),
-            refusal.WithMessage(refusal.message() +
-                                ", or upgrade all members. If the upgrade is held, run raftkvctl "
-                                "upgrade finalize"));
-}
-
 TEST_F(DeleteCountTest, DeletionsThatWouldFillTheDiskAreRefused) {
   const std::string padding(100'000, 'k');
   for (char last = 'a'; last < 'k'; ++last) {

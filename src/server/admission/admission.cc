@@ -14,6 +14,12 @@ Status NoRoomFor(const std::string& what_and_advice) {
           Reason::kNoMemory};
 }
 
+std::shared_ptr<void> CountUntilDropped(const std::shared_ptr<std::atomic<uint64_t>>& count,
+                                        size_t bytes) {
+  *count += bytes;
+  return {count.get(), [count, bytes](void*) { *count -= bytes; }};
+}
+
 }  // namespace
 
 rpc::ConnectionOwner Admission::ClientOf(const Credentials& credentials) const {
@@ -63,8 +69,10 @@ Status Admission::Admit(const Growth& growth, Holder holder) {
   return Status::Ok();
 }
 
-uint64_t Admission::RoomForDeletion() const {
-  return std::max(memory_->pool_bytes(), memory_->HeadroomBytes());
+std::shared_ptr<void> Admission::HoldForQuota(size_t request_bytes) {
+  constexpr size_t kCallBytes = 4096;
+  if (*held_bytes_ >= memory_->ForBuffer(64 << 20)) return nullptr;
+  return CountUntilDropped(held_bytes_, request_bytes + kCallBytes);
 }
 
 void Admission::NoteIfTooManySessions(const Status& result) const {
@@ -97,10 +105,8 @@ bool Admission::MustSpill(size_t response_bytes) const {
 }
 
 std::shared_ptr<void> Admission::Keep(size_t response_bytes, Holder holder) {
-  const uint64_t kept = kept_bytes_->fetch_add(response_bytes);
-  std::shared_ptr<void> permit(kept_bytes_.get(), [count = kept_bytes_, response_bytes](void*) {
-    *count -= response_bytes;
-  });
+  std::shared_ptr<void> permit = CountUntilDropped(kept_bytes_, response_bytes);
+  const uint64_t kept = *kept_bytes_ - response_bytes;
   const uint64_t waiting = std::max(kept, memory_->used(MemoryBudget::kConnections));
   if (response_bytes <= store::kWriteAnswerBytesMax / 16 ||
       response_bytes + waiting <= memory_->pool_bytes() ||

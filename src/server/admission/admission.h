@@ -79,13 +79,13 @@ class Admission {
   // Counts the growth at once. node/memory_keeper.h soon replaces the counts by those of the applied
   // state.
   Status Admit(const Growth& growth, Holder holder);
-  // Returns how much memory one deletion may take while it can't be applied in slices.
-  uint64_t RoomForDeletion() const;
   // The store decides on sessions, because all members must agree on them. It also finds out whether a
   // deletion or a backup fits the disk. These two count a refusal if `result` is such an error.
   void NoteIfTooManySessions(const Status& result) const;
   void NoteIfNoSpace(const Status& result) const;
   QuotaLedger& quotas() { return quotas_; }
+  // Lets a write wait for a quota's verdict until the result is dropped. Returns null if too many do.
+  std::shared_ptr<void> HoldForQuota(size_t request_bytes);
 
   // --- Large messages. The responses of scans are counted in rooms/scan_room.h. ---
 
@@ -112,7 +112,9 @@ class Admission {
   const FindUser find_user_;
   QuotaLedger quotas_;
   LeaseRoom leases_{memory_};
-  // Shared with the responses, which may outlive this object.
+  // These two are shared with the permits, which may outlive this object.
+  const std::shared_ptr<std::atomic<uint64_t>> held_bytes_ =
+      std::make_shared<std::atomic<uint64_t>>(0);
   const std::shared_ptr<std::atomic<uint64_t>> kept_bytes_ =
       std::make_shared<std::atomic<uint64_t>>(0);
 

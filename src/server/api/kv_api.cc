@@ -11,16 +11,6 @@
 #include "store/validate.h"
 
 namespace raftkv::server {
-namespace {
-
-// Such a member holds a whole delete in memory, and probably has the same limit as this one.
-bool HasMemberWithoutSlices(const store::KvStore& store) {
-  return std::ranges::any_of(store.Members(), [](const etcdserverpb::Member& member) {
-    return member.feature_level() < store::kFeatureLevelOfSlices;
-  });
-}
-
-}  // namespace
 
 template <typename Request, typename Response>
 void KvApi::Write(store::CommandType type, const Request& request, const RequestContext& context,
@@ -50,10 +40,7 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
       {.holder = context.holder(), .client_left = context.client_left, .trace = context.trace},
       /*is_large=*/false,
       [this, shared](const store::MayGoOn& may_go_on) {
-        store::DeleteLimits limits;
-        if (HasMemberWithoutSlices(*store_))
-          limits.memory_max = path_->admission()->RoomForDeletion();
-        Status checked = store_->CheckDeletes(*shared, may_go_on, limits);
+        Status checked = store_->CheckDeletes(*shared, may_go_on);
         path_->admission()->NoteIfNoSpace(checked);
         return checked;
       },

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "rpc/connect.h"
+#include "server/admission/rooms/port_room.h"
 #include "server/grpc/caller_connection.h"
 #include "server/http/wire/http1_connection.h"
 #include "server/http/wire/http2_request.h"
@@ -30,13 +31,9 @@ void HttpServer::Take(bool at_client_port, rpc::Accepted accepted) {
 
 void HttpServer::Add(rpc::Accepted accepted, bool at_client_port) {
   rpc::Slot* const slot = accepted.slot.get();
-  if (clients_.connections() >= resources_.limits.connections) {
-    // In a burst, even the connections that are refused are busy for a moment. That must not keep out
-    // a client that holds few. The descriptors still limit those.
-    const bool holds_few = slot != nullptr && slot->Weight() == 0;
-    const bool is_refused = !clients_.MakeRoom() && !holds_few;
-    if (slot != nullptr) slot->ReportFullServer(is_refused);
-    if (is_refused) return rpc::CloseAccepted(accepted.socket, slot);
+  if (!AdmitAtPort(clients_.connections(), resources_.limits.connections, slot,
+                   [this] { return clients_.MakeRoom(); })) {
+    return rpc::CloseAccepted(accepted.socket, slot);
   }
   HttpOrigin origin{.address = rpc::AddressOf(accepted.socket),
                     .certificate_name = accepted.bytes->PeerName(),

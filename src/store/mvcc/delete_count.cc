@@ -6,7 +6,6 @@
 #include <string>
 
 #include "common/etcd_errors.h"
-#include "store/mvcc/overlay.h"
 
 namespace raftkv::store {
 namespace {
@@ -22,8 +21,6 @@ class Counter {
     uint64_t keys = 0;
     uint64_t key_bytes = 0;
     uint64_t disk_bytes = 0;
-
-    uint64_t memory() const { return keys * kVersionBytes + key_bytes * kVersionKeys; }
   };
 
   Counter(MvccView* view, int64_t at, const DeleteLimits& limits)
@@ -89,12 +86,7 @@ class Counter {
     constexpr uint64_t kSmallBytes = 1 << 20;
     if (deleted.disk_bytes > kSmallBytes && !free_bytes_ && limits_.free_bytes)
       free_bytes_ = limits_.free_bytes();
-    if (deleted.memory() > limits_.memory_max) {
-      *refusal = ErrTooManyDeletes(deleted.keys - 1, deleted.key_bytes - 1);
-      *refusal = refusal->WithMessage(
-          refusal->message() +
-          ", or upgrade all members. If the upgrade is held, run raftkvctl upgrade finalize");
-    } else if (deleted.keys > limits_.keys_max || deleted.key_bytes > limits_.key_bytes_max ||
+    if (deleted.keys > limits_.keys_max || deleted.key_bytes > limits_.key_bytes_max ||
                looked_at_ > kBranchesMax * limits_.keys_max) {
       *refusal = ErrTooManyDeletes(limits_.keys_max, limits_.key_bytes_max);
     } else if (deleted.disk_bytes > free_bytes_.value_or(UINT64_MAX)) {

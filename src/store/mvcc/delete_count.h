@@ -1,6 +1,5 @@
 // Limits how many keys a write may delete at once. A deletion takes disk space until it is compacted,
 // and is allowed on a nearly full disk, so deleting an unlimited range could fill every member's disk.
-// Members up to version 0.4.0 also hold all of a write's deletions in memory.
 //
 // The member that receives a request checks the limit against its own state, before it proposes
 // anything. Once a write is in the log it is applied, however many keys it deletes by then.
@@ -18,7 +17,6 @@ namespace raftkv::store {
 struct DeleteLimits {
   uint64_t keys_max = 1'000'000;
   uint64_t key_bytes_max = 100'000'000;
-  uint64_t memory_max = UINT64_MAX;  // only while some member is below kFeatureLevelOfSlices
   // Returns the free disk space. It is asked only for a large delete.
   std::function<uint64_t()> free_bytes = nullptr;
 };

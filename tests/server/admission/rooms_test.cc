@@ -11,6 +11,7 @@
 #include "server/admission/rooms/http_room.h"
 #include "server/admission/rooms/log_room.h"
 #include "server/admission/rooms/places.h"
+#include "server/admission/rooms/port_room.h"
 #include "server/admission/rooms/scan_room.h"
 #include "server/admission/rooms/watch_room.h"
 
@@ -130,6 +131,32 @@ TEST_F(RoomsTest, AResponseOnBorrowedMemoryIsCancelledWhenThatIsShort) {
   held_bytes_ = kLimitBytes;
   EXPECT_TRUE(room.MustCancel(kGreedy));
   ExpectOnlyRefusal(Limit::kResponseMemory, kGreedy.client);
+}
+
+TEST_F(RoomsTest, AConnectionThatBuffersTooMuchIsRefusedByName) {
+  const BufferRoom room{.connection_bytes_max = 1000, .memory = &memory_};
+  EXPECT_FALSE(room.IsConnectionFull(1000, {.client = 7}));
+  EXPECT_TRUE(room.IsConnectionFull(1001, {.client = 7}));
+  EXPECT_EQ(memory_.refusals().count(Limit::kBufferMemory), 1u);
+  EXPECT_EQ(memory_.refusals().TakeHolder(Limit::kBufferMemory), 7u);
+}
+
+TEST_F(RoomsTest, AFullPortRefusesOnlyAClientWithManyConnections) {
+  struct Slot {
+    uint64_t Weight() const { return weight; }
+    void ReportFullServer(bool is_refused) { refusals += is_refused ? 1 : 0; }
+    uint64_t weight = 0;
+    int refusals = 0;
+  };
+  Slot modest;
+  Slot greedy{.weight = 100};
+  const auto all_are_busy = [] { return false; };
+  EXPECT_TRUE(AdmitAtPort(9, 10, &greedy, all_are_busy));
+  EXPECT_TRUE(AdmitAtPort(10, 10, &greedy, [] { return true; }));
+  EXPECT_TRUE(AdmitAtPort(10, 10, &modest, all_are_busy));
+  EXPECT_EQ(modest.refusals + greedy.refusals, 0);
+  EXPECT_FALSE(AdmitAtPort(10, 10, &greedy, all_are_busy));
+  EXPECT_EQ(greedy.refusals, 1);
 }
 
 TEST_F(RoomsTest, EachGuestBeyondAFewReplacesTheOldest) {

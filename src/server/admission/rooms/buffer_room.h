@@ -17,6 +17,12 @@ struct BufferRoom {
   bool IsOverfull(size_t loop_bytes) const;
   // Returns whether `buffers` may grow by `bytes` for a large message, or notes a refusal.
   bool Admit(MemoryHold* buffers, size_t bytes, Holder holder) const;
+  // Returns whether one connection may not buffer `bytes`, and if so notes a refusal.
+  bool IsConnectionFull(size_t bytes, Holder holder) const {
+    if (bytes <= connection_bytes_max) return false;
+    NoteRefusal(holder);
+    return true;
+  }
   // Notes that a connection is closed or a call refused, because of what `holder` buffers.
   void NoteRefusal(Holder holder) const {
     memory->refusals().Note(Limit::kBufferMemory, holder.client);
@@ -35,6 +41,7 @@ struct BufferRoom {
 
   size_t loops = 1;
   size_t bytes_max = size_t{2} << 30;
+  size_t connection_bytes_max = 256 << 20;
   MemoryBudget* memory = StandaloneBudget();
   std::atomic<size_t> buffered_bytes{0};
 };

@@ -4,13 +4,10 @@
 
 namespace raftkv::server {
 
-bool HeldWrites::Hold(Clock::duration pause, size_t request_bytes, std::function<void()> resume) {
-  constexpr size_t kCallBytes = 4096;
-  const size_t bytes = request_bytes + kCallBytes;
+bool HeldWrites::Hold(Clock::duration pause, std::function<void()> resume) {
   const MutexLock lock(&mutex_);
-  if (is_stopped_ || bytes_ >= bytes_max_) return false;
-  bytes_ += bytes;
-  const auto added = held_.emplace(Clock::now() + pause, Held{bytes, std::move(resume)});
+  if (is_stopped_) return false;
+  const auto added = held_.emplace(Clock::now() + pause, std::move(resume));
   if (added == held_.begin()) first_changed_.notify_one();
   if (!std::exchange(is_running_, true)) {
     thread_.Post([this] {
@@ -24,11 +21,7 @@ std::function<void()> HeldWrites::TakeNext() {
   const MutexLock lock(&mutex_);
   while (!held_.empty()) {
     const Clock::time_point due = held_.begin()->first;
-    if (Clock::now() >= due) {
-      Held next = std::move(held_.extract(held_.begin()).mapped());
-      bytes_ -= next.bytes;
-      return std::move(next.resume);
-    }
+    if (Clock::now() >= due) return std::move(held_.extract(held_.begin()).mapped());
     first_changed_.wait_until(mutex_, due);
   }
   is_running_ = false;

@@ -87,8 +87,7 @@ QuotaGuard::QuotaGuard(RequestPath* path, const store::KvStore* store, ReadLanes
     : path_(path),
       store_(store),
       lanes_(lanes),
-      ledger_(path->admission()->quotas()),
-      held_(path->admission()->memory()->ForBuffer(64 << 20)) {}
+      ledger_(path->admission()->quotas()) {}
 
 template <typename Response, typename Request>
 void QuotaGuard::Submit(store::CommandType type, const Request& request,
@@ -166,9 +165,14 @@ void QuotaGuard::Decide(const std::shared_ptr<Check>& check) {
   }
 }
 
+bool QuotaGuard::Hold(const Check& check, Clock::duration pause, std::function<void()> resume) {
+  std::shared_ptr<void> permit = path_->admission()->HoldForQuota(check.request_bytes);
+  return permit != nullptr && held_.Hold(pause, [permit, then = std::move(resume)] { then(); });
+}
+
 void QuotaGuard::LookAgain(const std::shared_ptr<Check>& check, Clock::duration pause) {
   if (Clock::now() - check->began > kQuotaWaitMax ||
-      !held_.Hold(pause, check->request_bytes, [this, check] { Look(check); }))
+      !Hold(*check, pause, [this, check] { Look(check); }))
     check->Fail(ledger_.GiveUp(check->context.holder()));
 }
 
@@ -188,7 +192,7 @@ void QuotaGuard::Refuse(const std::shared_ptr<Check>& check, const Status& refus
   check->context.EndWrite();
   const auto fail = [check, refusal] { check->Fail(refusal); };
   const Clock::duration pause = check->arrived + kPauseBeforeQuotaRefusal - Clock::now();
-  if (!held_.Hold(pause, check->request_bytes, fail)) fail();
+  if (!Hold(*check, pause, fail)) fail();
 }
 
 void QuotaGuard::CountSoon() {
@@ -223,7 +227,7 @@ void QuotaGuard::Report(std::function<void(std::vector<raftkvpb::QuotaUse>)> the
                         Clock::duration patience) {
   CountSoon();
   if (patience > Clock::duration::zero() && is_counting_ &&
-      held_.Hold(kPauseForQuotaRoom, 0,
+      held_.Hold(kPauseForQuotaRoom,
                  [this, then, patience] { Report(then, patience - kPauseForQuotaRoom); })) {
     return;
   }

@@ -53,6 +53,7 @@ class QuotaGuard {
 
   void Look(const std::shared_ptr<Check>& check);
   void Decide(const std::shared_ptr<Check>& check);
+  bool Hold(const Check& check, Clock::duration pause, std::function<void()> resume);
   void LookAgain(const std::shared_ptr<Check>& check, Clock::duration pause);
   void CatchUpAndLook(const std::shared_ptr<Check>& check);
   void Refuse(const std::shared_ptr<Check>& check, const Status& refusal);
