@@ -122,12 +122,12 @@ bench-page: ## Measure beside etcd for half an hour, and write docs/reference/be
 release-check: ## Run what CI leaves out, or resume it (hours): make release-check [STEPS='perf fast'] [AGAIN=1] [STATUS=1]
 	@exec scripts/release-check $(if $(filter-out 0,$(AGAIN)),--again) $(if $(filter-out 0,$(STATUS)),--status) $(STEPS)
 
-# Earlier releases are compiled first, because their compilers would slow the tests beside e2e_upgrade.
+# The last release is compiled first, because its compilers would slow the tests beside e2e_upgrade.
 test-fast: export RAFTKV_LIBRARIES = system
 test-fast: ## Run the whole suite on the build that packages ship; needs an idle machine
 	@scripts/install-deps --e2e --ecosystem
 	@scripts/build fast
-	@awk '/^[^#].* upgrade$$/ {print $$1}' tests/testdata/releases/commits.txt | xargs -n 1 scripts/build-previous >/dev/null
+	@scripts/build-previous last raftkvd raftkvctl raftkv-dump >/dev/null
 	@scripts/test fast
 
 test-mutations: ## Check that the simulator finds every planted bug, and the seeded comparison its share
@@ -165,9 +165,9 @@ test-power: ## Cut the power under a real kernel in QEMU, and try a memory limit
 	@scripts/build release raftkvd raftkvctl raftkv-dump raftkv-bench raftkv-powercut
 	@RAFTKV_CUTS=$(CUTS) /usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/powercut/real_kernel
 
-test-upgrades: build ## Compile every release, and upgrade a cluster under load from each (make test-e2e takes two)
+test-upgrades: build ## Compile every release, and upgrade a cluster from each (make test-e2e takes only the last)
 	@scripts/install-deps --e2e
-	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_etcd_snapshots|e2e_backup_owner'
+	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_old_clusters|e2e_histories'
 
 asan: ## Build and test with AddressSanitizer and UndefinedBehaviorSanitizer
 	@scripts/install-deps --e2e --ecosystem --sanitizers

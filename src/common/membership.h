@@ -25,7 +25,7 @@ struct MemberInfo {
   // Only for a member that a recovery has left out: when it comes back, it gets no vote.
   bool returns_as_learner = false;
 
-  // Returns whether any of the last three is set. They need kFeatureLevelOfSites.
+  // Returns whether any of the last three is set.
   bool has_placement() const { return !site.empty() || leader_priority != 0 || returns_as_learner; }
   void ClearPlacement() { *this = {peer_urls, promote}; }
 

@@ -96,7 +96,6 @@ StatusOr<Survivor> ExamineSurvivor(store::Engine* engine, const Recovered& recov
                   "a backup");
   }
   survivor.history = recovered.history;
-  survivor.feature_level = LowestPublishedLevel(survivor.membership, recovered.published);
   survivor.unconfirmed = survivor.last.index - recovered.ReplayTo();
   survivor.lost_acknowledged = !recovered.verdict.lost.empty();
   RAFTKV_ASSIGN_OR_RETURN(const uint64_t stamp_ms, LastStamp(recovered));
@@ -111,9 +110,7 @@ ReturningRoles RolesAfterRecovery(const Survivor& survivor, bool is_takeover) {
   const std::string& site = members.InfoOf(survivor.identity.node).site;
   if (!site.empty() && (is_takeover || !members.IsActive(site)))
     return ReturningRoles::kSurvivorsSiteVotes;
-  const bool can_record =
-      members.HasPlacements() || survivor.feature_level >= store::kFeatureLevelOfSites;
-  return can_record ? ReturningRoles::kAsBefore : ReturningRoles::kAllVote;
+  return ReturningRoles::kAsBefore;
 }
 
 std::string DescribeRoles(const Survivor& survivor, bool is_takeover) {
@@ -126,9 +123,7 @@ std::string DescribeRoles(const Survivor& survivor, bool is_takeover) {
   }
   const auto stays_learner = [&](NodeId id) { return id != self && !members.IsMeantToVote(id); };
   if (std::ranges::none_of(members.learners, stays_learner)) return "";
-  return roles == ReturningRoles::kAsBefore
-             ? "The other voters come back as voters, and learners as learners.\n"
-             : "Learners come back as voters, because the cluster's upgrade was not finished.\n";
+  return "The other voters come back as voters, and learners as learners.\n";
 }
 
 std::string DescribeLoss(const Survivor& survivor, bool keeps_revisions) {

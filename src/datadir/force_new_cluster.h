@@ -28,7 +28,6 @@ struct Survivor {
   int64_t last_write_ms = 0;       // the time of its last command, since 1970; 0: not known
   bool lost_acknowledged = false;  // its own log lacks entries that it had acknowledged
   ClusterHistory history = {};
-  uint32_t feature_level = 1;  // that all members have
 
   bool IsOnlyVoter() const {
     return !membership.IsJoint() && membership.voters == std::set<NodeId>{identity.node};

@@ -12,8 +12,7 @@
 namespace raftkv::datadir {
 namespace {
 
-// It is in the database's folder, so that it moves with the database. Version 0.4.0 would report an
-// unknown record in raft_meta as damage.
+// It is in the database's folder, so that it moves with the database.
 constexpr char kRestoredLevelFile[] = "restored-level";
 
 bool VotedOrReturnsAsVoter(const Membership& members, NodeId id) {
@@ -43,7 +42,7 @@ uint32_t LowestPublishedLevel(const Membership& members,
   std::map<NodeId, uint32_t> levels;
   for (const etcdserverpb::Member& member : published) {
     const NodeId id(member.id());
-    if (members.Contains(id)) levels[id] = std::max<uint32_t>(member.feature_level(), 1);
+    if (members.Contains(id)) levels[id] = member.feature_level();
   }
   uint32_t lowest = store::kFeatureLevel;
   for (const auto& [id, level] : levels) lowest = std::min(lowest, level);
@@ -56,7 +55,7 @@ Membership AloneIn(Membership members, NodeId self, const std::vector<std::strin
   for (auto& [id, info] : members.info) {
     if (roles == ReturningRoles::kSurvivorsSiteVotes && !info.site.empty()) {
       info.returns_as_learner = info.site != own_site;
-    } else if (roles != ReturningRoles::kAllVote) {
+    } else {
       info.returns_as_learner = !VotedOrReturnsAsVoter(members, id);
     }
   }
@@ -72,9 +71,9 @@ Membership AloneIn(Membership members, NodeId self, const std::vector<std::strin
 
 Membership RestoredMembership(const std::vector<RestoredMember>& members, const Membership& former,
                               std::span<const etcdserverpb::Member> published) {
-  // An older version would make every member a voter, and all members must begin alike.
+  // 0.5.0 makes every member of an older backup a voter, and all members must begin alike.
   const bool keeps_roles = former.HasPlacements() ||
-                           LowestPublishedLevel(former, published) >= store::kFeatureLevelOfSites;
+                           LowestPublishedLevel(former, published) >= store::kOldestFeatureLevel;
   Membership restored;
   bool has_former_voter = false;
   for (const RestoredMember& member : members) {
@@ -105,9 +104,8 @@ void SetRestoredMembers(std::vector<RestoredMember> members, store::RestoreOptio
   };
   options->on_made = [](const store::EngineOptions& engine, const Membership& former,
                         std::span<const etcdserverpb::Member> published) {
-    // A restore always begins a history.
     const uint32_t level =
-        std::max(LowestPublishedLevel(former, published), store::kFeatureLevelOfHistories);
+        std::max(LowestPublishedLevel(former, published), store::kOldestFeatureLevel);
     if (level == store::kFeatureLevel) return Status::Ok();
     return WriteMarker(engine.path, kRestoredLevelFile, std::to_string(level) + "\n", engine.env);
   };

@@ -21,7 +21,6 @@ uint32_t LowestPublishedLevel(const Membership& members,
 
 // Says what the members that a recovery leaves out will be when they come back.
 enum class ReturningRoles : uint8_t {
-  kAllVote,  // older versions can read no other choice
   kAsBefore,
   kSurvivorsSiteVotes,  // members of other sites are its standby
 };

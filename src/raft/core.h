@@ -72,7 +72,7 @@ struct Options {
   bool store_idle_commit = false;
 
   // The ids of this node's terms are made from this (lineage.h), so it must be drawn anew at each start.
-  // With 0, the node ignores lineages, as older versions do.
+  // With 0, the node ignores lineages, as many tests of the core do.
   uint64_t random = 0;
 };
 

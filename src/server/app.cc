@@ -115,9 +115,7 @@ void App::Assemble(wal::CommitNote commit_note) {
   parts.members = {{identity().cluster_id, identity().history},
                    identity().id,
                    certificates_.peer.dialer,
-                   std::bind_front(&Transport::AddressOf, &member_->transport()),
-                   certificates_.client.dialer,
-                   std::ranges::any_of(options_.advertise_client_urls, &Url::is_https)};
+                   std::bind_front(&Transport::AddressOf, &member_->transport())};
   parts.logins = authentication_.logins.get();
   parts.audit = authentication_.audit.get();
   parts.last_rights_change = member_->recovered().summary.last_rights_change();
@@ -143,6 +141,7 @@ void App::Assemble(wal::CommitNote commit_note) {
     state_events_.Look(*member_->state(), member_->raft_loop().has_replayed());
     if (member_->state()->auth_stamp() != 0) ForbidCoreFiles();
     housekeeping_->jobs().OnClusterChanged();
+    front_ends_->RefuseOldMembers();
   });
 
   Tokens* const tokens = authentication_.logins->tokens();
@@ -274,7 +273,7 @@ void App::OnRemoved(const std::string& reason) {
 
 void App::OnRefused(const Status& refusal) {
   if (refusal.reason() == Reason::kRemoved) return OnRemoved(refusal.message());
-  recovery_watch_->supervisor().OnRefusal(refusal.reason() == Reason::kLeftOut);
+  recovery_watch_->supervisor().OnRefusal();
 }
 
 void App::End(const std::string& reason) {

@@ -141,7 +141,6 @@ void ChooseLimits(Rng* rng, Plan* plan) {
   node.wal_fill_bytes = kFills[rng->Below(kFills.size())];
   // The product sets both; the core can do without.
   node.raft.defer_commit = node.raft.store_idle_commit = rng->Percent(50);
-  node.binds_writes = rng->Percent(90);
   node.watch = ChooseWatchOptions(rng);
   if (rng->Percent(20))
     plan->apply_ns_per_byte = rng->Between(1, 20'000'000 / (plan->value_bytes + 500));

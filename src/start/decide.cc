@@ -50,7 +50,7 @@ FounderAnswers ReadFounderAnswers(const Facts& facts, std::span<const Peer> peer
           Mutated(Mutation::kWipedStarts)) {
         answers.has_begun = true;
       } else {
-        answers.too_late = ErrLostDirectory(member.name, facts.flags.id);
+        answers.too_late = ErrLostDirectory(member.name);
       }
     }
     if (!has_answered) {
@@ -181,12 +181,32 @@ std::optional<Decision> LookForTakeover(const Facts& facts) {
   const Urls known = UrlsOfOthers(members, own.member, facts.flags);
   for (const Peer& peer : *facts.peers) {
     if (!peer.standing || std::ranges::count(known, peer.url) == 0) continue;
-    const auto recovery = FindRecoveryWithout(own, *peer.standing, /*was_told=*/false);
-    if (recovery && !WentOnAfter(*recovery, peer, own, *facts.peers, facts.now_ms))
+    const auto recovery = FindRecoveryWithout(own, *peer.standing);
+    if (recovery && !WentOnAfter(*recovery, peer, own, *facts.peers))
       return Decision{Action::kNoteLeftOut,
                       peer.standing->name + " has gone on without this member"};
   }
   return std::nullopt;
+}
+
+// Stops a rolling upgrade from a version that is too old, while the data still suits that version. If a
+// member of this version answers, all are being upgraded together, and the old one is refused instead.
+std::optional<Decision> RefuseOldCluster(const Facts& facts) {
+  const datadir::OldMembers& known = facts.directory.old_members;
+  if (!facts.peers || (facts.directory.opens() && known.empty())) return std::nullopt;
+  std::string why;
+  for (const Peer& peer : *facts.peers) {
+    if (peer.standing && peer.standing->tells_level) return std::nullopt;
+    if (peer.standing && known.contains(peer.standing->member)) {
+      why = known.at(peer.standing->member);
+    } else if (peer.failure.reason() == Reason::kTooOld) {
+      why = peer.failure.message();
+    } else if (peer.failure.code() == Code::kUnimplemented && !known.empty()) {
+      why = known.begin()->second;
+    }
+  }
+  if (why.empty()) return std::nullopt;
+  return RefuseStart(why + ". The data in " + facts.flags.data_dir + " is unchanged");
 }
 
 // A survivor can catch up from the backup of its own history, but not from that of a later one.
@@ -264,6 +284,7 @@ Decision Decide(const Facts& facts) {
     return RefuseStart("--force-new-cluster goes on with a member's data, but " + flags.data_dir +
                        " has none; check --data-dir, use another survivor, or restore a backup");
   }
+  if (std::optional<Decision> refusal = RefuseOldCluster(facts)) return *refusal;
   if (directory.contents == Contents::kEmpty) {
     Decision decision = DecideEmpty(facts);
     if (decision.action != Action::kRefuse || !directory.is_catching_up()) return decision;
@@ -292,6 +313,7 @@ Decision Decide(const Facts& facts) {
     return DecideRejoin(facts, directory.fault);
   }
   if (std::optional<Decision> refusal = RefuseIfRunning(facts)) return *refusal;
+  if (!directory.old_members.empty() && !facts.peers) return {Action::kAskPeers};
   if (std::optional<Decision> look = LookForTakeover(facts)) return *look;
   return {Action::kOpen,
           "the directory holds member " + own.name + " of " + DescribeHistory(own.history) +

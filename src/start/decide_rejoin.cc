@@ -12,13 +12,7 @@
 namespace raftkv::start {
 namespace {
 
-std::string HowToReplaceLostMember(NodeId id) {
-  return fmt::format(
-      "Starting empty under the same id could lose acknowledged writes. Members of version 0.2.0 "
-      "can't heal it: with them, run raftkvctl member remove {:x}, then raftkvctl member add, then "
-      "start it with an empty data directory and --initial-cluster-state existing",
-      id.value());
-}
+constexpr char kWhyNotEmpty[] = "Starting empty under the same id could lose acknowledged writes";
 
 // Says how a cluster lists this node's peer URLs. A node prefers the highest.
 enum class Place : uint8_t { kNone, kFormer, kMember, kAwaited };
@@ -82,7 +76,7 @@ class Rejoin {
                                  DescribeHistory(directory_.standing.history)};
     }
     const Status problem = problem_.ok() ? ProblemOfNewcomer(best) : problem_;
-    if (heals() && place != Place::kNone && MayAskToHeal(*best)) {
+    if (heals() && place != Place::kNone && MayAskToHeal()) {
       return {Action::kHeal,
               directory_.has_data() ? problem.message()
                                     : "the cluster knows this node, but its data is gone",
@@ -115,15 +109,14 @@ class Rejoin {
     Standing own = directory_.standing;
     if (own.member.none()) own.member = cluster.listed_as;
     cluster.is_own_history = !HoldsOtherHistory(own, standing) && !own.is_contradicted;
-    const auto recovery = FindRecoveryWithout(own, standing, was_left_out());
+    const auto recovery = FindRecoveryWithout(own, standing);
     // A removed member's data is kept by its own history, which may have been lost since.
     const bool is_added_again =
         directory_.removal == Removal::kRemoved && cluster.place == Place::kAwaited;
-    cluster.may_replace_data =
-        !directory_.has_data() || cluster.is_own_history || is_added_again ||
-        IsGivenUpBy(peer, own) ||
-        (recovery && !WentOnAfter(*recovery, peer, own, peers_, facts_.now_ms)) ||
-        Mutated(Mutation::kHealAcrossHistories);
+    cluster.may_replace_data = !directory_.has_data() || cluster.is_own_history || is_added_again ||
+                               IsGivenUpBy(peer, own) ||
+                               (recovery && !WentOnAfter(*recovery, peer, own, peers_)) ||
+                               Mutated(Mutation::kHealAcrossHistories);
     // Intact data is no reason to heal within its own history.
     if (cluster.is_own_history && directory_.contents == Contents::kSound) {
       cluster.may_replace_data = false;
@@ -148,19 +141,17 @@ class Rejoin {
     bool sees_recovery = false;
     for (const Peer& peer : peers_) {
       if (!peer.standing) continue;
-      const auto recovery = FindRecoveryWithout(own, *peer.standing, /*was_told=*/true);
-      if (recovery && !WentOnAfter(*recovery, peer, own, peers_, facts_.now_ms)) return false;
+      const auto recovery = FindRecoveryWithout(own, *peer.standing);
+      if (recovery && !WentOnAfter(*recovery, peer, own, peers_)) return false;
       sees_recovery = sees_recovery || recovery.has_value();
     }
     return sees_recovery || std::ranges::any_of(clusters_, &Candidate::is_own_history);
   }
 
-  bool MayAskToHeal(const Candidate& cluster) const {
+  bool MayAskToHeal() const {
     if (facts_.heal_failure.ok()) return true;
-    // The others may need this member's vote while it waits for its turn, so it waits running. Only
-    // a leader of an older version heals no running member.
-    const bool can_run = directory_.contents == Contents::kDamaged && !was_left_out() &&
-                         cluster.standing->knows_histories;
+    // The others may need this member's vote while it waits for its turn, so it waits running.
+    const bool can_run = directory_.contents == Contents::kDamaged && !was_left_out();
     return !can_run && facts_.heal_failure.code() == Code::kUnavailable &&
            (facts_.waited_ms < kMajorityPatienceMs || flags_.state == InitialState::kAuto);
   }
@@ -183,7 +174,7 @@ class Rejoin {
       return {Code::kCorruption, "the member with the peer URLs " + urls +
                                      " votes in the cluster already, so it has run before, and its "
                                      "data directory is gone. " +
-                                     HowToReplaceLostMember(cluster->listed_as)};
+                                     kWhyNotEmpty};
     }
     if (cluster->place == Place::kFormer) {
       return {Code::kFailedPrecondition,
@@ -282,10 +273,10 @@ class Rejoin {
 
 }  // namespace
 
-Status ErrLostDirectory(const std::string& witness, NodeId self) {
+Status ErrLostDirectory(const std::string& witness) {
   return {Code::kCorruption,
           "this member belongs to a cluster that has started already, as member " + witness +
-              " says, and its data directory is gone. " + HowToReplaceLostMember(self) +
+              " says, and its data directory is gone. " + kWhyNotEmpty +
               ". If the cluster has never served a request, remove the data directories of all "
               "members instead and start them together"};
 }

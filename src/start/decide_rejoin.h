@@ -12,6 +12,6 @@ namespace raftkv::start {
 Decision DecideRejoin(const Facts& facts, const Status& problem);
 
 // Returns the problem of the founder `self`, which `witness` knows by another directory.
-Status ErrLostDirectory(const std::string& witness, NodeId self);
+Status ErrLostDirectory(const std::string& witness);
 
 }  // namespace raftkv::start

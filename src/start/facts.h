@@ -13,6 +13,7 @@
 #include "common/membership.h"
 #include "common/status.h"
 #include "common/types.h"
+#include "datadir/old_members.h"
 #include "datadir/recover_request.h"
 #include "datadir/rollback_choice.h"
 #include "wal/first_start.h"
@@ -67,14 +68,13 @@ enum class Rollback : uint8_t {
   kEmpty = 6,     // it has no data for another reason
 };
 
-// Describes a node that has data. Older versions tell only the name, the cluster id, the leader and
-// `last`.
+// Describes a node that has data.
 struct Standing {
   std::string name;
   NodeId member;
   Urls peer_urls;
   ClusterHistory history;
-  bool knows_histories = true;
+  bool knows_histories = true;  // false if only its cluster id is known
   NodeId leader;
   LogPosition last;
   int64_t revision = 0;
@@ -84,8 +84,6 @@ struct Standing {
   // clock, since 1970. It is a lower bound, unless the database is broken (MayHaveWorkedUntil).
   int64_t worked_ms = 0;
   bool is_damaged = false;
-  // When the member first met a recovery by an older version, which has no time. Not told to others.
-  int64_t met_recovery_ms = 0;
   raft::LogOutline outline = {};  // empty if the database is broken
   bool is_contradicted = false;   // as in raft::Core; not told to others
   Rollback rollback = Rollback::kNone;
@@ -96,6 +94,7 @@ struct Standing {
   uint64_t run = 0;             // changes with each start of the process
   int64_t applied_ms = 0;       // the time of the last command that it has applied
   int64_t heard_leader_ms = 0;  // when it last knew a leader
+  bool tells_level = true;      // false for 0.5.0
 };
 
 // Holds what was learned at one peer URL.
@@ -142,7 +141,8 @@ struct DirectoryFacts {
   // The next three are filled in as far as the files still tell.
   Standing standing;
   Membership membership;
-  Urls known_urls;  // of nodes that are or were other members
+  Urls known_urls;                  // of nodes that are or were other members
+  datadir::OldMembers old_members;  // set only until this version has been a member
   // The running member has seen a reason to leave its history, which the start must check.
   bool may_be_given_up = false;
   std::optional<datadir::RecoverRequest> recover_request;
@@ -176,7 +176,6 @@ struct Facts {
   std::optional<StatusOr<std::vector<std::string>>> backups;  // those that may be of this cluster
   // How the last request to be healed has failed. Only kUnavailable may pass.
   Status heal_failure;
-  int64_t now_ms = 0;     // since 1970
   int64_t waited_ms = 0;  // since the directory was inspected
   RestoreFacts restore;
   // For a recovery. It is missing until a decision asks for it.

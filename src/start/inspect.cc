@@ -15,6 +15,7 @@
 #include "start/rules.h"
 #include "store/engine/iterator.h"
 #include "store/files/engine_files.h"
+#include "store/records/command.h"
 
 namespace raftkv::start {
 namespace {
@@ -63,7 +64,6 @@ class Inspector {
     }
     AddUrls(UrlsOfOthers(facts_.membership, facts_.standing.member, flags_), {},
             &facts_.known_urls);
-    facts_.standing.met_recovery_ms = note_.met_recovery_ms;
     facts_.standing.peer_urls = flags_.peer_urls;
     facts_.standing.is_contradicted = Marker(datadir::kContradictedMarker).has_value();
     facts_.standing.is_damaged = facts_.contents != Contents::kSound;
@@ -167,6 +167,16 @@ class Inspector {
     if (AreDifferent(note_.history, note_.member, own.history, own.member)) note_ = {};
     facts_.may_be_given_up = note_.may_be_given_up;
     FindLastWrite(recovered, recovered.log.first, own.last, note_, &own);
+    const bool has_run_this_version =
+        std::ranges::any_of(recovered.published, [&own](const etcdserverpb::Member& member) {
+          return member.id() == own.member.value() &&
+                 std::max(member.feature_level(), member.supported_level()) >
+                     store::kOldestFeatureLevel;
+        });
+    if (has_run_this_version) return;
+    facts_.old_members = datadir::FindOldMembers(recovered.published, own.member);
+    std::erase_if(facts_.old_members,
+                  [this](const auto& old) { return !facts_.membership.Contains(old.first); });
   }
 
   void LookAtBrokenDatabase() {

@@ -45,12 +45,12 @@ std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::E
   std::string_view body = OpenSealed(kMemberNoteFile, bytes).value_or("");
   std::string_view encoded;
   uint8_t version = 0, may_be_given_up = 0;
-  uint64_t member = 0, worked_ms = 0, began_ms = 0, index = 0, term = 0, met_ms = 0;
+  uint64_t member = 0, worked_ms = 0, began_ms = 0, index = 0, term = 0, unused = 0;
   if (!ConsumeByte(&body, &version) || version != kMemberNoteVersion ||
       !ConsumeLengthPrefixed(&body, &encoded) || !ConsumeVarint(&body, &member) ||
       !ConsumeVarint(&body, &worked_ms) || !ConsumeVarint(&body, &began_ms) ||
       !ConsumeVarint(&body, &index) || !ConsumeVarint(&body, &term) ||
-      !ConsumeByte(&body, &may_be_given_up) || !ConsumeVarint(&body, &met_ms)) {
+      !ConsumeByte(&body, &may_be_given_up) || !ConsumeVarint(&body, &unused)) {
     return std::nullopt;
   }
   StatusOr<ClusterHistory> history = DecodeClusterHistory(encoded);
@@ -66,7 +66,6 @@ std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::E
                     static_cast<int64_t>(began_ms),
                     {Index(index), Term(term)},
                     may_be_given_up != 0,
-                    static_cast<int64_t>(met_ms),
                     clock_ahead_ms,
                     ahead_of_stamps_ms};
 }
@@ -80,7 +79,7 @@ Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rock
   AppendVarint(&bytes, note.run_began_at.index.value());
   AppendVarint(&bytes, note.run_began_at.term.value());
   bytes.push_back(static_cast<char>(note.may_be_given_up));
-  AppendVarint(&bytes, static_cast<uint64_t>(note.met_recovery_ms));
+  AppendVarint(&bytes, 0);  // no longer used
   if (note.clock_ahead_ms) AppendVarint(&bytes, static_cast<uint64_t>(*note.clock_ahead_ms));
   if (note.clock_ahead_ms && note.ahead_of_stamps_ms)
     AppendVarint(&bytes, static_cast<uint64_t>(*note.ahead_of_stamps_ms));

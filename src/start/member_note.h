@@ -23,7 +23,6 @@ struct MemberNote {
   int64_t run_began_ms = 0;
   LogPosition run_began_at;
   bool may_be_given_up = false;  // as in DirectoryFacts
-  int64_t met_recovery_ms = 0;   // as in Standing
   // How far this machine's clock is ahead of most members' clocks, by which the calendar goes.
   std::optional<int64_t> clock_ahead_ms;
   // How far it is ahead of the stamps of new entries. This is set only together with the above, once

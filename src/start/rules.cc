@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/errors/reason.h"
 #include "common/identity.h"
 #include "common/mutation.h"
 #include "common/text.h"
@@ -11,10 +12,6 @@
 
 namespace raftkv::start {
 namespace {
-
-// An older version does not record when it recovered. A cluster that has worked since shortly before
-// it first met the survivor is then taken to have outlived the recovery.
-constexpr int64_t kRecentlyMs = 1000;
 
 // A rollback begins a history by itself, so it gives up nobody's writes.
 std::optional<HistoryBranch> FindRecoveryByOperator(const ClusterHistory& later,
@@ -61,8 +58,7 @@ bool HoldsOtherHistory(const Standing& own, const Standing& other) {
 }
 
 bool IsSameMember(const Standing& own, const Standing& other) {
-  return !HoldsOtherHistory(own, other) &&
-         (other.member.none() ? other.name == own.name : other.member == own.member);
+  return !HoldsOtherHistory(own, other) && other.member == own.member;
 }
 
 Admission AdmitCaller(const Standing& own, const Standing& caller) {
@@ -74,15 +70,13 @@ Admission AdmitCaller(const Standing& own, const Standing& caller) {
                                                              : Admission::kOtherHistory;
 }
 
-std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Standing& other,
-                                                 bool was_told) {
+std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Standing& other) {
   if (!HoldsOtherHistory(own, other)) return std::nullopt;
-  if (other.knows_histories) return FindRecoveryByOperator(other.history, own.history);
-  return was_told ? std::optional(HistoryBranch{.is_recovery = true}) : std::nullopt;
+  return FindRecoveryByOperator(other.history, own.history);
 }
 
 bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Standing& own,
-                 std::span<const Peer> peers, int64_t now_ms) {
+                 std::span<const Peer> peers) {
   if (Mutated(Mutation::kLeftOutAlwaysHeals)) return false;
   // The survivor had left this member's log before the recovery, so the operator has yet to choose.
   if (own.is_contradicted) return true;
@@ -94,15 +88,11 @@ bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Sta
   for (const Peer& peer : peers) {
     if (!peer.standing || HoldsOtherHistory(own, *peer.standing)) continue;
     // What such a peer says about its last write may be a few seconds old.
-    const bool may_have_more = peer.standing->revision > own.revision || recovery.time_ms == 0;
-    if (peer.has_majority() && may_have_more) return true;
+    if (peer.has_majority() && peer.standing->revision > own.revision) return true;
     has_more = has_more || !datadir::IsAtLeastAsGood(recovery.position, peer.standing->last_write);
     worked_ms = std::max(worked_ms, peer.standing->worked_ms - peer.clock_ahead_ms);
   }
-  const int64_t met_ms = own.met_recovery_ms != 0 ? own.met_recovery_ms : now_ms;
-  const int64_t recovered_ms = recovery.time_ms == 0
-                                   ? met_ms - kRecentlyMs
-                                   : recovery.time_ms - recovered.clock_ahead_ms - kCalendarErrorMs;
+  const int64_t recovered_ms = recovery.time_ms - recovered.clock_ahead_ms - kCalendarErrorMs;
   return has_more && worked_ms >= recovered_ms;
 }
 
@@ -139,11 +129,12 @@ Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
   const Peer* best = nullptr;
   Standing best_standing = own;
   for (const Peer& peer : peers) {
+    // It runs, and may have a majority.
+    if (peer.failure.reason() == Reason::kTooOld) return peer.failure;
     if (!peer.standing) continue;
     const bool is_ours = !HoldsOtherHistory(own, *peer.standing);
     // A cluster with an unrelated history does not have this member's data, however well it works.
-    if (peer.has_majority() &&
-        (is_ours || FindRecoveryWithout(own, *peer.standing, /*was_told=*/true))) {
+    if (peer.has_majority() && (is_ours || FindRecoveryWithout(own, *peer.standing))) {
       const char* advice =
           "Start this member as usual, or with --heal if the cluster was recovered without it";
       if (request.is_takeover) {

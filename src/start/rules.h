@@ -32,15 +32,13 @@ bool IsSameMember(const Standing& own, const Standing& other);
 enum class Admission : uint8_t { kAdmitted, kOtherHistory, kLeftOut };
 Admission AdmitCaller(const Standing& own, const Standing& caller);
 
-// Returns the recovery by which `other` has left this member's history. Older versions don't tell
-// their ancestors, so for them it counts whether this member `was_told` that it is left out.
-std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Standing& other,
-                                                 bool was_told);
+// Returns the recovery by which `other` has left this member's history.
+std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Standing& other);
 
 // Returns whether this member's cluster has writes that `recovery` lacks, and was still working when
 // it was made. An operator who recovers gives up the writes of lost members, but not those.
 bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Standing& own,
-                 std::span<const Peer> peers, int64_t now_ms);
+                 std::span<const Peer> peers);
 
 // `raftkvctl member heal` gives up the history that the node is seen to hold. The new member's id
 // says so, because the id is replicated with the change, and is used only once.

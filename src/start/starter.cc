@@ -50,7 +50,6 @@ StatusOr<std::unique_ptr<Started>> Starter::Step() {
   if (world_->SteadyMs() >= next_restore_ms_) facts_.restore.failure = Status::Ok();
   while (true) {
     if (!is_inspected_) InspectDirectory();
-    facts_.now_ms = world_->WallMs();
     facts_.waited_ms = world_->SteadyMs() - inspected_ms_;
     decision_ = Decide(facts_);
     LogDecision();
@@ -316,7 +315,7 @@ bool Starter::Heal(const Peer& cluster) {
   const bool was_left_out =
       directory.removal == Removal::kLeftOut || cluster.failure.reason() == Reason::kLeftOut ||
       (directory.has_data() && directory.removal == Removal::kNone && cluster.standing &&
-       FindRecoveryWithout(directory.standing, *cluster.standing, /*was_told=*/false));
+       FindRecoveryWithout(directory.standing, *cluster.standing));
   const NodeId running_as = directory.opens() ? directory.standing.member : NodeId();
   const Status healed =
       world_->AskToHeal(cluster, {facts_.flags.peer_urls, fresh_id_, was_left_out, running_as});
@@ -408,8 +407,7 @@ StatusOr<std::unique_ptr<Started>> Starter::Open() {
   }
   RAFTKV_RETURN_IF_ERROR(
       datadir::WriteMarker(flags.data_dir, datadir::kMemberMarker, own.name + "\n", env_));
-  MemberNote note{own.history, own.member, own.worked_ms,      world_->WallMs(),
-                  own.last,    false,      own.met_recovery_ms};
+  MemberNote note{own.history, own.member, own.worked_ms, world_->WallMs(), own.last};
   note.clock_ahead_ms = ReadMemberNote(flags.data_dir, env_).value_or(note).clock_ahead_ms;
   // A node on a full disk must still start.
   if (const Status noted = WriteMemberNote(flags.data_dir, note, env_); !noted.ok()) {

@@ -71,6 +71,7 @@ void Starter::FindBackup() {
   for (const ClusterMember& member : flags.members)
     lost.peer_urls.insert(member.peer_urls.begin(), member.peer_urls.end());
   const int64_t began_ms = world_->SteadyMs();
+  const int64_t asked_ms = world_->WallMs();
   const StatusOr<backup::Place*> place = host_->ReachBackup();
   const auto& found =
       seen.backup.emplace(place.ok() ? backup::FindLostBackup(*place, lost) : place.status());
@@ -83,7 +84,7 @@ void Starter::FindBackup() {
     backup_changed_ms_ = world_->SteadyMs();
   }
   seen.unchanged_ms = began_ms - backup_changed_ms_;
-  seen.age_ms = facts_.now_ms - found->written_ms;
+  seen.age_ms = asked_ms - found->written_ms;
 }
 
 Status Starter::DiscardRestore() {

@@ -316,18 +316,6 @@ void Supervisor::NoteWork(const MemberView& view) {
   SaveNote();
 }
 
-void Supervisor::NoteUndatedRecovery(const Standing& own, std::span<const Standing> foreign) {
-  const auto is_undated = [&](const Standing& other) {
-    const auto recovery = FindRecoveryWithout(own, other, was_told_left_out_);
-    return recovery && recovery->time_ms == 0;
-  };
-  if (note_.met_recovery_ms != 0 || std::ranges::none_of(foreign, is_undated)) return;
-  note_.met_recovery_ms = world_->WallMs();
-  SaveNote();
-  const std::lock_guard lock(mutex_);
-  own_.met_recovery_ms = note_.met_recovery_ms;
-}
-
 // --- Other histories ------------------------------------------------------------------------------
 
 void Supervisor::NoteContradiction(const MemberView& view) {
@@ -336,11 +324,6 @@ void Supervisor::NoteContradiction(const MemberView& view) {
   LogIfFailed(view.is_contradicted
                   ? datadir::WriteMarker(flags_.data_dir, datadir::kContradictedMarker, "\n", env_)
                   : datadir::RemoveMarker(flags_.data_dir, datadir::kContradictedMarker, env_));
-}
-
-void Supervisor::OnRefusal(bool is_left_out) {
-  if (is_left_out) was_told_left_out_ = true;
-  must_look_ = true;
 }
 
 Standing Supervisor::Answer(const std::optional<Standing>& asker) {
@@ -432,7 +415,6 @@ std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& vi
   next_look_ms_ = now_ms + (foreign.empty() && !view.is_contradicted ? kFormerLookIntervalMs
                                                                      : kConflictLookIntervalMs);
   if (foreign.empty()) return std::nullopt;
-  NoteUndatedRecovery(StandingAt(view), foreign);
   NoteWork(view);
   has_noted_conflict_ = true;
   const Standing own = StandingAt(view);
@@ -468,8 +450,8 @@ std::optional<std::string> Supervisor::LeaveIfGivenUp(const Standing& own,
       note_.may_be_given_up = true;
       if (SaveNote()) return "the other members were restored from another backup";
     }
-    const auto recovery = FindRecoveryWithout(own, *peer.standing, was_told_left_out_);
-    if (recovery && !WentOnAfter(*recovery, peer, own, peers, world_->WallMs())) {
+    const auto recovery = FindRecoveryWithout(own, *peer.standing);
+    if (recovery && !WentOnAfter(*recovery, peer, own, peers)) {
       OnRemoved(datadir::kLeftOutNote);
       return std::string("this member was removed from the cluster: ") + datadir::kLeftOutNote;
     }

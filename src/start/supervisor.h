@@ -40,8 +40,8 @@ class Supervisor {
   // Marks the directory of a removed member, so that it does not run under its id again.
   void OnRemoved(const std::string& reason) const;
   // Reports that this member has refused a call for its history, or that another node has refused
-  // one of this member's. `is_left_out` says that the other node spoke of a recovery.
-  void OnRefusal(bool is_left_out);
+  // one of this member's.
+  void OnRefusal() { must_look_ = true; }
   // Answers Surroundings::Ask.
   Standing Answer(const std::optional<Standing>& asker);
 
@@ -65,7 +65,6 @@ class Supervisor {
   void CompareClocks(const MemberView& view);
   void CompareCalendar();
   void NoteWork(const MemberView& view);
-  void NoteUndatedRecovery(const Standing& own, std::span<const Standing> foreign);
   void NoteDamage(const MemberView& view);
   void NoteContradiction(const MemberView& view);
   void HealIfDue(const MemberView& view);
@@ -107,7 +106,6 @@ class Supervisor {
   int64_t next_complaint_ms_ = 0;
 
   std::atomic<bool> must_look_;
-  std::atomic<bool> was_told_left_out_{false};
   mutable std::mutex mutex_;
   Standing own_;                             // what is not in the view
   std::map<std::string, Sighting> foreign_;  // by first peer URL

@@ -201,8 +201,7 @@ void Takeover::FollowNominee(const MemberView& view, Standing own, const Nominat
       std::ranges::find_if(*peers, [](const Peer& each) { return each.standing.has_value(); });
   const std::optional<Standing> now = peer == peers->end() ? std::nullopt : peer->standing;
   const int64_t waited_ms = world_->SteadyMs() - nomination.made_ms;
-  if (const auto recovery =
-          now ? FindRecoveryWithout(own, *now, /*was_told=*/false) : std::nullopt) {
+  if (const auto recovery = now ? FindRecoveryWithout(own, *now) : std::nullopt) {
     const bool has_more = recovery->position.index > nominee.last.index;
     Respond(fmt::format(
         "{} has taken over with the log up to entry {}{}. Its own log has the whole report.\n"

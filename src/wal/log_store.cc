@@ -87,7 +87,6 @@ StatusOr<RecoveredLog> LogStore::Recover(const std::stop_token& stop, const OnCo
   RAFTKV_RETURN_IF_ERROR(RecoverEntries(stop, on_command, &log));
   RAFTKV_ASSIGN_OR_RETURN(const raft::Lineage stored, ReadLineage(engine_));
   log.lineage = stored.FittedTo(log.before_first, log.terms);
-  may_store_lineage_ = !engine_->holds_formats() || !stored.empty();
 
   // The writer puts entries and hard state of one task into one batch, hard state never behind.
   const Term last_term = EndOf(log).term;
@@ -252,12 +251,10 @@ Status LogStore::AddToBatch(const raft::AppendTask& task, rocksdb::WriteBatch* b
     }
     last_ = entry.index;
   }
-  if (task.lineage) unstored_lineage_ = task.lineage;
-  if (unstored_lineage_ && may_store_lineage_) {
+  if (task.lineage) {
     RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(
-        batch->Put(engine_->raft_meta(), kLineageKey, EncodeLineageRecord(*unstored_lineage_)),
+        batch->Put(engine_->raft_meta(), kLineageKey, EncodeLineageRecord(*task.lineage)),
         "adding the lineage to a batch"));
-    unstored_lineage_.reset();
   }
   if (!task.hard_state) return Status::Ok();
   RAFTKV_CHECK(hard_state_.commit <= last_, "the commit index is past the log's end");

@@ -90,9 +90,6 @@ class LogStore : public raft::LogReader {
   // (src/wal/fence.h) has a later term or vote than the database. `hard_state` must not be older
   // than what Recover found. Call this after Recover, before anything is added to a batch.
   Status RestoreHardState(const HardState& hard_state);
-  // Version 0.4.0 does not know the record `lineage`. With EngineOptions::holds_formats, a log that has
-  // none gets one only after this call, with the next batch. Thread-safe.
-  void AllowLineage() { may_store_lineage_ = true; }
   // Returns the hard state as of the last task added to a batch.
   const HardState& hard_state() const { return hard_state_; }
 
@@ -125,8 +122,6 @@ class LogStore : public raft::LogReader {
   Index deleted_to_;               // the entries below this index are deleted
   bool has_whole_tables_ = false;  // tables that hold only deleted entries may still exist
   HardState hard_state_;
-  std::atomic<bool> may_store_lineage_{true};
-  std::optional<raft::Lineage> unstored_lineage_;
 };
 
 }  // namespace raftkv::wal

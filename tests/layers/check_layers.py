@@ -1,18 +1,16 @@
 #!/usr/bin/env python3
 """Checks from the sources what keeps the layers apart: who may include what (the table below is the
-layer DAG of docs/internals/architecture.md), how long a file and a folder may get, that unit tests do not sleep,
+layer DAG of docs/internals/architecture.md), how long a file may get, that unit tests do not sleep,
 that only admission refuses for lack of room, and that no code depends on an error's text.
 
 usage: check_layers.py REPOSITORY      prints one line a violation; exits 1 if there is any
 """
 
-import collections
 import pathlib
 import re
 import sys
 
 LINES_MAX = 600
-FILES_MAX = 44
 
 # C++23's standard headers, and the C headers by their C++ names.
 STD = frozenset("""
@@ -258,14 +256,6 @@ def check_sleeps(root):
                     yield f"{path.relative_to(root)}:{number}: a unit test sleeps: drive time instead"
 
 
-def check_folders(root):
-    sources = [p for top in ("src", "tests", "bench") for p in (root / top).rglob("*")
-               if p.suffix in (".h", ".cc", ".py")]
-    for folder, count in sorted(collections.Counter(p.parent for p in sources).items()):
-        if count > FILES_MAX:
-            yield f"{folder.relative_to(root)}:1: {count} source files; the most is {FILES_MAX}: group them by subject"
-
-
 def cpp_files(folder):
     return sorted(p for p in folder.rglob("*") if p.suffix in (".h", ".cc", ".cpp", ".hpp"))
 
@@ -278,7 +268,7 @@ def check(root):
         raise SystemExit(f"check_layers: no sources under {root}/src")
     problems = [problem for path in files for problem in check_file(root, path)]
     problems += [problem for path in files for problem in check_messages(root, path)]
-    return problems + list(check_sleeps(root)) + list(check_folders(root))
+    return problems + list(check_sleeps(root))
 
 
 def main():

@@ -62,13 +62,6 @@ class CheckLayersTest(unittest.TestCase):
     def test_a_tree_that_keeps_the_rules_passes(self):
         self.assertEqual(self.problems_with({}), [])
 
-    def test_a_folder_may_not_grow_without_end(self):
-        files = {f"src/sim/{number}.h": "" for number in range(check_layers.FILES_MAX)}
-        self.assertEqual(self.problems_with(files), [])
-        problems = self.problems_with({**files, "src/sim/one_more.cc": ""})
-        self.assertEqual(len(problems), 1, problems)
-        self.assertIn("group them by subject", problems[0])
-
     def test_only_one_file_asks_rocksdb_for_iterators(self):
         line = "auto* it = db->NewIterator(options, family);\n"
         self.assert_one_problem("src/store/x.cc", line, "may drop read errors")

@@ -93,11 +93,11 @@ TEST(PeerCodec, ForwardedCommandsArriveWhateverTheirSize) {
     commands.emplace_back(size, static_cast<char>('a' + commands.size()));
   }
   EncodedMessage sent;
-  EncodeForward(commands, &sent);
+  EncodeForward(commands, &sent, Term(7));
   peer::v1::FrameBatch batch;
   ASSERT_TRUE(batch.ParseFromString(Join(sent)));
   ASSERT_EQ(batch.frames_size(), 1);
-  EXPECT_TRUE(std::ranges::equal(batch.frames(0).forward().payloads(), commands));
+  EXPECT_TRUE(std::ranges::equal(batch.frames(0).forward().bound_payloads(), commands));
 }
 
 // What tells a restarted follower, and one that lost entries.

@@ -212,7 +212,7 @@ TEST_F(RaftLoopTest, AWriteThatSomeMemberCouldNotApplyIsRefused) {
   ASSERT_TRUE(Await(node.Put("k", "1")).status.ok());
   node.loop().SetFeatureLevel(0);
   EXPECT_EQ(Await(node.Put("k", "2")).status, ErrMembersTooOld());
-  node.loop().SetFeatureLevel(1);
+  node.loop().SetFeatureLevel(store::kOldestFeatureLevel);
   EXPECT_TRUE(Await(node.Put("k", "3")).status.ok());
 }
 

@@ -165,12 +165,12 @@ TEST_P(TransportTest, ForwardIsRefusedWithoutAConnection) {
   Receiver b(kCluster, 0, kPeerB, GetParam());
   Transport a(kCluster, kPeerA, Members(b.port()), loop_.get());
   // Nothing was ever sent: whether B is there is not known, so the write must not be given away.
-  EXPECT_FALSE(a.Forward(kPeerB, {"x"}));
+  EXPECT_FALSE(a.Forward(kPeerB, {"x"}, Term(1)));
   a.Send(Beat(1));
   ASSERT_TRUE(b.inbox.WaitFor(1));
-  ASSERT_TRUE(Eventually([&] { return a.Forward(kPeerB, {"one", "two"}); }));
+  ASSERT_TRUE(Eventually([&] { return a.Forward(kPeerB, {"one", "two"}, Term(1)); }));
   ASSERT_TRUE(b.inbox.WaitFor(2));
-  EXPECT_EQ(b.inbox.frames()[1].forward().payloads_size(), 2);
+  EXPECT_EQ(b.inbox.frames()[1].forward().bound_payloads_size(), 2);
 }
 
 TEST_P(TransportTest, WritesOnAnOlderStreamAreDroppedOnceANewerOneHasForwarded) {
@@ -178,14 +178,14 @@ TEST_P(TransportTest, WritesOnAnOlderStreamAreDroppedOnceANewerOneHasForwarded) 
   size_t frames = 0;
   const auto forward_on = [&](Transport* a, const char* write) {
     a->Send(Beat(1));
-    ASSERT_TRUE(Eventually([&] { return a->Forward(kPeerB, {write}); }));
+    ASSERT_TRUE(Eventually([&] { return a->Forward(kPeerB, {write}, Term(1)); }));
     ASSERT_TRUE(b.inbox.WaitFor(frames += 2));
   };
   Transport older(kCluster, kPeerA, Members(b.port()), loop_.get());
   forward_on(&older, "first");
   Transport newer(kCluster, kPeerA, Members(b.port()), loop_.get());
   forward_on(&newer, "third");
-  ASSERT_TRUE(older.Forward(kPeerB, {"second"}));
+  ASSERT_TRUE(older.Forward(kPeerB, {"second"}, Term(1)));
   // Entries take the same link, so they arrive after the write.
   raft::AppendRequest append;
   append.entries.push_back({Index(1), Term(3), EntryKind::kNoop, nullptr});
@@ -241,7 +241,7 @@ TEST_P(TransportTest, AMemberIsFollowedToItsNewAddressAndAnUnchangedOneKeepsItsS
   Receiver after(kCluster, 0, kPeerB, GetParam());
   Transport a(kCluster, kPeerA, Members(before.port()), loop_.get());
   ASSERT_TRUE(SendUntilHeard(&a, Beat(1)[0], &before.inbox, 1));
-  const auto has_stream = [&] { return a.Forward(kPeerB, {"x"}); };
+  const auto has_stream = [&] { return a.Forward(kPeerB, {"x"}, Term(1)); };
   ASSERT_TRUE(Eventually(has_stream));
   // No URL of its own: the one of --initial-cluster, where it is connected.
   Membership same;

@@ -16,11 +16,10 @@ namespace {
 // Members 1 to `size`, of which the first leads.
 class SteppedCluster {
  public:
-  explicit SteppedCluster(int size, bool binds_writes = true) {
+  explicit SteppedCluster(int size) {
     spdlog::set_level(spdlog::level::off);
     NodeOptions options;
     options.is_timed = true;
-    options.binds_writes = binds_writes;
     options.request_timeout_us = 7'000'000;
     for (int id = 1; id <= size; ++id) all_.voters.insert(NodeId(id));
     for (int id = 1; id <= size; ++id) {
@@ -311,19 +310,6 @@ TEST(Failover, WhatWaitsForASilentLeaderIsAnsweredRightAfterTheElectionAndApplie
     cluster.Run(200);
     EXPECT_EQ(cluster.node(1).store().revision(), before + 2) << ms;
   }
-}
-
-TEST(Failover, AWriteThatAnOlderVersionMayStillProposeIsNotSentAgain) {
-  SteppedCluster cluster(3, /*binds_writes=*/false);
-  cluster.cut_off = {1};
-  const uint64_t put = cluster.Put(2);
-  cluster.Until([&] { return cluster.Leader() != 0; });
-  EXPECT_LT(cluster.Await(put, Code::kOutcomeUnknown), 1200);
-  cluster.cut_off.clear();
-  cluster.Lead(1);
-  EXPECT_EQ(cluster.DeliverHeld<ForwardedWrites>(), 1);
-  cluster.Run(200);
-  EXPECT_EQ(cluster.node(1).store().revision(), 2);
 }
 
 TEST(Failover, AMemberThatLagsGetsTheLogInPiecesAndGainsUnderAnyLoad) {

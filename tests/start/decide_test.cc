@@ -7,6 +7,7 @@
 
 #include <sstream>
 
+#include "common/errors/reason.h"
 #include "start/decide_restore.h"
 #include "start/rules.h"
 
@@ -344,15 +345,59 @@ TEST(Decide, ADamagedMemberRunsUntilItIsItsTurn) {
   EXPECT_EQ(Decided(facts), "open");
 }
 
-TEST(Decide, AClusterThatOutlivedARecoveryByAnOlderVersionStaysAfterLosingItsMajority) {
-  Peer survivor = Other(2, "recovered");
-  survivor.standing = Standing{.history = {HistoryId(), ClusterId(8)}, .knows_histories = false};
-  Facts facts = Make("went-on", "heal", "silent");
-  facts.peers = {survivor};
-  facts.now_ms = 2 * kRecoveredMs;
-  EXPECT_EQ(Decided(facts), "heal");
-  facts.directory.standing.met_recovery_ms = kRecoveredMs;
+// n2 and n3 run 0.5.0 under a hold, which only n1's directory tells.
+Facts InHeldCluster() {
+  Facts facts = Make("sound", "", "ours");
+  facts.directory.old_members = {{NodeId(2), "n2 holds it"}, {NodeId(3), "n3 holds it"}};
+  for (Peer& peer : facts.peers.value()) peer.standing.value().tells_level = false;
+  return facts;
+}
+
+TEST(Decide, ARollingUpgradeOfATooOldClusterIsRefused) {
+  Facts facts = InHeldCluster();
+  EXPECT_EQ(Decide(facts).action, Action::kRefuse);
+  EXPECT_EQ(Decide(facts).why, "n3 holds it. The data in dir is unchanged");
+  facts.peers = {Peer{.url = "u2", .failure = {Code::kUnimplemented, "no such call"}}};
+  EXPECT_EQ(Decide(facts).action, Action::kRefuse);
+  facts.peers.reset();
+  EXPECT_EQ(Decide(facts).action, Action::kAskPeers);
+}
+
+TEST(Decide, TooOldMembersAreUpgradedTogether) {
+  Facts facts = InHeldCluster();
+  facts.peers = {Other(2, "silent"), Other(3, "silent")};
   EXPECT_EQ(Decided(facts), "open");
+  facts = InHeldCluster();
+  facts.peers.value().back() = Other(3, "minority");
+  EXPECT_EQ(Decided(facts), "open") << "a forgotten member does not stop the upgraded ones";
+}
+
+TEST(Decide, ANodeDoesNotJoinOrOutvoteATooOldCluster) {
+  const Peer old{.url = "u2", .failure = {Code::kFailedPrecondition, "too old", Reason::kTooOld}};
+  for (const char* flags : {"", "auto", "existing", "restore backup"}) {
+    Facts facts = Make("empty", flags, "silent");
+    facts.peers = {old};
+    EXPECT_EQ(Decide(facts).why, "too old. The data in dir is unchanged") << flags;
+  }
+  Facts facts = Make("sound", "recover", "silent");
+  facts.peers = {old};
+  EXPECT_EQ(Decide(facts).action, Action::kDeclineRecovery);
+}
+
+TEST(OldMembers, AreKnownByTheirLastRecordOnceThisMemberHasOne) {
+  std::vector<etcdserverpb::Member> published;
+  const auto publish = [&published](uint64_t id, uint32_t level, uint32_t supported = 0) {
+    etcdserverpb::Member& member = published.emplace_back();
+    member.set_id(id);
+    member.set_name("n" + std::to_string(id));
+    member.set_feature_level(level);
+    member.set_supported_level(supported);
+    return datadir::FindOldMembers(published, NodeId(1));
+  };
+  EXPECT_TRUE(publish(2, 7).empty());
+  EXPECT_THAT(publish(1, 7).at(NodeId(2)), HasSubstr("n2 last ran version 0.4.0"));
+  EXPECT_THAT(publish(2, 7, 11).at(NodeId(2)), HasSubstr("raftkvctl upgrade finalize"));
+  EXPECT_TRUE(publish(2, 11).empty());
 }
 
 TEST(Decide, TheSurvivorsClockDoesNotDecideWhoWasLost) {

@@ -156,29 +156,9 @@ TEST(Command, AGrantHasItsFinalIdAndTtl) {
   EXPECT_EQ(validate(7, 0).code(), Code::kInvalidArgument);
 }
 
-// The leader refuses them while a member runs a version that does not know them.
-TEST(Command, LeasesNeedFeatureLevel3) {
-  const auto level = [](CommandType type) {
-    return FeatureLevelOf(EncodeCommand(type, 1, {}, ""));
-  };
-  EXPECT_EQ(level(CommandType::kSessionLimits), 1u);
-  EXPECT_EQ(level(CommandType::kLeaseGrant), 3u);
-  EXPECT_EQ(level(CommandType::kLeaseCheckpoint), 3u);
-  EXPECT_LE(level(CommandType::kLeaseCheckpoint), kFeatureLevel);
-}
-
-TEST(Command, UsersNeedFeatureLevel4) {
-  const auto level = [](CommandType type, const std::optional<Caller>& caller) {
-    return FeatureLevelOf(EncodeCommand(type, 1, {"c", 1}, "", caller));
-  };
-  EXPECT_EQ(level(CommandType::kPut, std::nullopt), 1u);
-  EXPECT_EQ(level(CommandType::kPut, Caller{"u", 1}), 4u);
-  EXPECT_EQ(level(CommandType::kPut, Caller{}), 4u);
-  EXPECT_EQ(level(CommandType::kAuth, std::nullopt), 4u);
-  EXPECT_EQ(level(CommandType::kRaiseRevision, Caller{}), 5u);
-  EXPECT_EQ(level(CommandType::kCopy, Caller{}), 6u);
-  EXPECT_EQ(level(CommandType::kRule, Caller{}), 9u);
-  EXPECT_EQ(level(CommandType::kProtectCopy, Caller{}), 11u);
+TEST(Command, OnlyAnUnknownTypeIsAboveThisVersionsLevel) {
+  EXPECT_EQ(FeatureLevelOf(EncodeCommand(CommandType::kProtectCopy, 1, {"c", 1}, "", Caller{})),
+            kOldestFeatureLevel);
   EXPECT_EQ(FeatureLevelOf("\x01\x11"), kFeatureLevel + 1) << "a type of a later version";
   EXPECT_EQ(FeatureLevelOf(""), kFeatureLevel + 1);
 }

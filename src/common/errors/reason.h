@@ -56,7 +56,7 @@ enum class Reason : uint8_t {
   kBadBackupFile,    // a file of a continuous backup can't be used, and the message names it
   kOtherKey,         // such a file fits none of the keys, or is in the clear though a key is set
   kArchivedFile,     // such a file must first be fetched from the store's archive
-  kLoginNeedsTls,    // a member was not asked, because the caller's login would travel in the clear
+  kTooOld,           // another node runs a version that can't share a cluster with this one
 
   // About this node's membership.
   kRemoved,  // an operator has removed the member, or the leader has replaced it

@@ -21,7 +21,6 @@ struct CallFields {
   std::optional<std::chrono::nanoseconds> timeout;
   bool has_malformed_timeout = false;
   bool requires_leader = false;
-  bool forwarded = false;
   ClientLibrary library{.is_grpc = true};
 
   // Takes a header field of the call, and ignores those that it does not know.
@@ -40,8 +39,6 @@ struct CallFields {
       library.etcd_minor = EtcdMinorOf(value);
     } else if (name == "hasleader") {
       requires_leader = value == "true";
-    } else if (name == kForwardedMeta) {
-      forwarded = true;
     } else if (name == "token") {
       set(&token);
     } else if (name == "authorization") {
@@ -67,8 +64,7 @@ struct CallFields {
   Credentials MakeCredentials(const rpc::Caller& caller) const {
     Credentials credentials;
     credentials.token = Token();
-    // A member that passes a call on shows its own certificate, which is not the user's.
-    if (!forwarded) credentials.certificate_name = caller.certificate_name;
+    credentials.certificate_name = caller.certificate_name;
     credentials.address = caller.address;
     return credentials;
   }
@@ -82,7 +78,6 @@ struct CallFields {
     }
     if (!IsChange(method.kind)) return Status::Ok();
     RAFTKV_ASSIGN_OR_RETURN(context->session, ReadSession(client, sequence));
-    context->forwarded = forwarded;
     return Status::Ok();
   }
 };

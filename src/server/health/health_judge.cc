@@ -175,7 +175,7 @@ bool HealthJudge::IsBetter(const Peer& peer, WorkKind kind, const HealthFacts& f
   if (Mutated(Mutation::kSickWithoutComparing)) return true;
   const WorkTrend& trend = trends_[static_cast<size_t>(kind)];
   if (!peer.note) {
-    // Older versions send no notes.
+    // Its notes have not come yet, or have expired.
     if (!trend.hangs() || (!hears_leader_ && !health_.is_stuck())) return false;
     return kind == WorkKind::kLog ? OthersCommitAlone(facts) : Hears(peer);
   }

@@ -159,7 +159,6 @@ void MemberJobs::KeepTime() {
   view.term = raft.term;
   view.leader = raft.leader;
   view.voters = raft.membership->voters;
-  view.can_share = member_->feature_level() >= store::kFeatureLevelOfSharedCalendar;
   view.was_shared = leads && timekeeper_.led_term() != raft.term &&
                     std::ranges::any_of(state.Members(), [](const auto& member) {
                       return store::SharedCalendarOf(member.clock_note()).has_value();

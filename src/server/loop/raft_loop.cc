@@ -229,7 +229,6 @@ void RaftLoop::HandlePeer(PeerInput&& input) {
   }
   for (auto& frame : *input.batch.mutable_frames()) {
     const Term term(frame.term());
-    if (frame.takes_bound_writes()) replica_.OnLeaderTakesBoundWrites(term);
     if (frame.has_forward()) {
       peer::v1::Forward& forward = *frame.mutable_forward();
       auto& payloads =

@@ -208,7 +208,7 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
   wal::LogWriter* log_writer_ = nullptr;
   const RaftLoopHooks hooks_;
 
-  std::atomic<uint32_t> feature_level_{1};
+  std::atomic<uint32_t> feature_level_{store::kOldestFeatureLevel};
   std::atomic<rpc::EventLoop*> event_loop_{nullptr};
   bool stopped_ = false;  // used by the owner's thread only
   Mailbox<Mail> mailbox_;

@@ -30,12 +30,7 @@ struct MemberCall {
     return "";
   };
   bool is_repeatable = false;
-  // A survey is not worth sending a login without TLS.
-  bool is_survey = false;
 };
-
-// Makes a call at a client URL, with a new connection. Returns as MemberClient::Ask does.
-Status AskAtClientUrl(const Dialer& dialer, const std::string& client_url, const MemberCall& call);
 
 // Cheap to copy. Thread-safe.
 struct MemberClient {
@@ -43,9 +38,6 @@ struct MemberClient {
   NodeId self = {};
   Dialer peers = {};
   std::function<std::optional<Url>(NodeId)> peer_url_of = [](NodeId) { return std::nullopt; };
-  // These two are only for members of 0.4.0 and older, which take such calls at their client URLs.
-  Dialer clients = {};
-  bool has_client_tls = false;  // if so, surveys send no login to an http:// client URL
 
   // Blocks until `member` has responded or the time is up. That member does not forward the request.
   // Without a response the status is kOutcomeUnknown, because the request may have arrived. Sets `asked`,

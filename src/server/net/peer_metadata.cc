@@ -5,6 +5,7 @@
 #include "common/errors/wire_texts.h"
 #include "common/log.h"
 #include "datadir/markers.h"
+#include "store/records/command.h"
 
 namespace raftkv::server {
 
@@ -24,6 +25,7 @@ RaftStreamMark ReadRaftStreamMark(std::string_view start) {
 rpc::Fields PeerMetadata(const PeerCluster& cluster, NodeId from, NodeId to,
                          const std::string& advertise_url) {
   rpc::Fields metadata = {{kPeerMetaVersion, kPeerProtocolVersion},
+                          {kPeerMetaLevel, std::to_string(store::kFeatureLevel)},
                           {kPeerMetaCluster, std::to_string(cluster.id.value())},
                           {kPeerMetaFrom, std::to_string(from.value())},
                           {kPeerMetaTo, std::to_string(to.value())}};

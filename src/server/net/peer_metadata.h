@@ -25,8 +25,10 @@ inline constexpr char kPeerMetaFrom[] = "raftkv-from";
 inline constexpr char kPeerMetaTo[] = "raftkv-to";
 // The sender's address, for receivers that don't know it yet.
 inline constexpr char kPeerMetaFromUrl[] = "raftkv-from-url";
-// The sender's history, in hexadecimal. Older versions neither send nor check it.
+// The sender's history, in hexadecimal. A node without data has none.
 inline constexpr char kPeerMetaHistory[] = "raftkv-history";
+// The highest feature level of the sender's version. 0.5.0 does not send it (datadir/old_members.h).
+inline constexpr char kPeerMetaLevel[] = "raftkv-level";
 inline constexpr char kPeerProtocolVersion[] = "1";
 
 // The marks of a connection that carries only a member's Raft stream. They let the receiver serve
@@ -56,7 +58,7 @@ void AddPeerMetadata(grpc::ClientContext* context, const PeerCluster& cluster, N
 
 // Returns the error for calls from the removed member `id`.
 grpc::Status RemovedRefusal(NodeId id);
-// Returns the error for calls from a former cluster. Every version takes it for a removal.
+// Returns the error for calls from a former cluster.
 grpc::Status LeftOutRefusal();
 
 // Converts the status of a failed peer call; `what` says what was being done. The reason

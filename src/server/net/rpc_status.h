@@ -20,7 +20,4 @@ int ToHttpStatus(Code code);
 inline constexpr char kOutcomeMeta[] = "raftkv-outcome";
 const char* OutcomeOf(const Status& status);
 
-// Marks a request that another member has forwarded.
-inline constexpr char kForwardedMeta[] = "raftkv-forwarded";
-
 }  // namespace raftkv::server

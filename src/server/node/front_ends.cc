@@ -64,8 +64,9 @@ Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* ev
                         const std::vector<rpc::EventLoop*>& client_loops, OnNotes on_notes) {
   PeerHandlers handlers = HandlersForPeers(std::move(on_notes));
   handlers.caller_rules = certificates.caller_rules;
-  handlers.caller_rules.on_other_history = [this] {
-    recovery_->supervisor().OnRefusal(/*is_left_out=*/false);
+  handlers.caller_rules.on_other_history = [this] { recovery_->supervisor().OnRefusal(); };
+  handlers.caller_rules.old_members = [this] {
+    return datadir::FindOldMembers(member_->state()->Members(), identity_.id);
   };
   peer_service_ = std::make_unique<PeerService>(
       PeerCluster(identity_.cluster_id, identity_.history), identity_.id, std::move(handlers));

@@ -39,6 +39,8 @@ class FrontEnds {
   // These two are thread-safe, and may be called once Start has succeeded.
   // Sets what gRPC's health service answers.
   void SetServing(bool serving) { client_api_->SetServing(serving); }
+  // Call this when members have published their records.
+  void RefuseOldMembers() { peer_service_->RefuseOldMembers(); }
   // Refuses the members that `committed` lists as removed.
   void SetMembers(const Membership& committed) {
     peer_service_->SetMembers(committed);

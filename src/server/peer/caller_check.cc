@@ -29,6 +29,7 @@ template <typename Find>
 PeerCaller ReadMetadata(const Find& find) {
   PeerCaller caller;
   caller.version = find(kPeerMetaVersion);
+  caller.tells_level = !find(kPeerMetaLevel).empty();
   caller.cluster = ParseId(find(kPeerMetaCluster));
   caller.from = NodeId(ParseId(find(kPeerMetaFrom)));
   caller.to = NodeId(ParseId(find(kPeerMetaTo)));
@@ -120,6 +121,12 @@ grpc::Status CallerCheck::CheckVersion(const PeerCaller& caller) {
                  "; run the same raftkv version on all members");
 }
 
+grpc::Status CallerCheck::CheckAge(NodeId member) const {
+  if (!rules_.old_members) return grpc::Status::OK;
+  const datadir::OldMembers old = rules_.old_members();
+  return old.contains(member) ? Refusal(old.at(member)) : grpc::Status::OK;
+}
+
 grpc::Status CallerCheck::CheckNewcomer(const PeerCaller& caller,
                                         const std::vector<std::string>& peer_urls) const {
   const grpc::Status version = CheckVersion(caller);
@@ -154,7 +161,8 @@ grpc::Status CallerCheck::CheckSender(const PeerCaller& caller) const {
     return Refusal("cluster id mismatch; check --initial-cluster and --initial-cluster-token");
   }
   if (IsRemoved(caller.from)) return RemovedRefusal(caller.from);
-  return CheckCertificate(caller);
+  if (grpc::Status shown = CheckCertificate(caller); !shown.ok()) return shown;
+  return caller.tells_level ? grpc::Status::OK : CheckAge(caller.from);
 }
 
 grpc::Status CallerCheck::CheckCertificate(const PeerCaller& caller,

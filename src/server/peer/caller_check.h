@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/types.h"
+#include "datadir/old_members.h"
 #include "rpc/server.h"
 #include "server/net/peer_cluster.h"
 #include "server/peer/address_names.h"
@@ -21,11 +22,12 @@ namespace raftkv::server {
 // Holds the identity that the caller of a peer call has sent (peer_metadata.h).
 struct PeerCaller {
   std::string version;
+  bool tells_level = false;
   uint64_t cluster = 0;
   NodeId from;
   NodeId to;
   std::string from_url;
-  std::string history;  // encoded; empty from an older version, or from a node without data
+  std::string history;  // encoded; empty from a node without data
   std::string address;  // for the log
   bool has_certificate = false;
   tls::X509Ptr certificate;  // null if it can't be read
@@ -44,6 +46,7 @@ struct CallerRules {
   bool looks_up_names = false;  // admits those with a DNS name of the caller's address
   // Reports that a caller was refused for its history. Must not block.
   std::function<void()> on_other_history = nullptr;
+  std::function<datadir::OldMembers()> old_members = nullptr;
 };
 
 // Checks the identity of callers. Thread-safe.
@@ -66,6 +69,9 @@ class CallerCheck {
   // If it claims `peer_urls`, the certificate must be one for a member with these. Logs a refusal.
   grpc::Status CheckNewcomer(const PeerCaller& caller,
                              const std::vector<std::string>& peer_urls = {}) const;
+
+  // Returns a refusal if `member`, whose call did not tell its level, is known to be too old.
+  grpc::Status CheckAge(NodeId member) const;
 
   // Sets which members were removed from the cluster.
   void SetRemoved(std::set<NodeId> removed);

@@ -99,7 +99,7 @@ StatusOr<std::string> AskMissing(const FirstStartOptions& options, const Origins
       const Status taken = first->Take(
           member.id, {answer->directory(), answer->started(), answer->asker_directory()});
       if (taken.code() == Code::kFailedPrecondition) {
-        return start::ErrLostDirectory(member.name, options.self);
+        return start::ErrLostDirectory(member.name);
       }
       RAFTKV_RETURN_IF_ERROR(taken);
     } else if (answer.status().code() == Code::kFailedPrecondition) {
@@ -179,7 +179,7 @@ StatusOr<peer::v1::FirstStartResponse> AskFirstStart(const Dialer& dialer, const
   // Not after a timeout: the name server may hang, and nothing could interrupt the wait for it.
   if (call.error_code() == grpc::StatusCode::UNAVAILABLE) WarnIfNameIsUnknown(url);
   const Status status = FromPeerStatus(call, "");
-  // A version from before this question creates its database without asking.
+  // A running member says this if it has no record of its first start.
   if (status.code() == Code::kUnimplemented) response.set_started(true);
   if (status.ok() || response.started()) return response;
   if (IsNoMember(status)) return status;

@@ -2,7 +2,7 @@
 //
 // A ping can't do that, because it waits behind all that was sent before. Nor can TCP, if a proxy
 // acknowledges the bytes. So the peer sends receipts while bytes arrive, also within a message, and
-// only silence counts. Older versions send none, and are judged by pings alone.
+// only silence counts. A stream that gRPC's library reads gets none, and is judged by pings alone.
 #pragma once
 
 #include <chrono>
@@ -37,7 +37,7 @@ class LinkPulse {
 
   bool awaits_pong() const { return awaits_pong_; }
   bool gets_receipts() const { return last_receipt_.has_value(); }
-  // Returns since when a receipt is missing. A late pong of an older version proves nothing.
+  // Returns since when a receipt is missing. A late pong alone proves nothing.
   std::optional<Time> stalled_since() const {
     return last_receipt_ ? awaited_since_ : std::nullopt;
   }

@@ -22,7 +22,7 @@ struct LinkStats {
   std::array<uint64_t, kBuckets> round_trips{};  // by duration
   std::chrono::nanoseconds round_trip_sum{0};
   // When the peer last confirmed that bytes reach it, also within a message. While they do, it
-  // confirms that twice a second; older versions do every 5 s.
+  // confirms that twice a second.
   std::chrono::steady_clock::time_point last_confirmed;
 
   void AddRoundTrip(std::chrono::nanoseconds took) {

@@ -199,8 +199,7 @@ void EncodeFrame(const peer::v1::Frame& frame, EncodedMessage* batch) {
 void EncodeForward(std::vector<std::string> commands, EncodedMessage* batch, Term bound_to) {
   peer::v1::Frame head;
   head.set_term(bound_to.value());
-  const uint32_t payload_tag = bound_to.none() ? Tag(peer::v1::Forward::kPayloadsFieldNumber)
-                                               : Tag(peer::v1::Forward::kBoundPayloadsFieldNumber);
+  constexpr uint32_t kPayloadTag = Tag(peer::v1::Forward::kBoundPayloadsFieldNumber);
   size_t bytes = 0;
   for (const std::string& command : commands) bytes += SizeWithLength(command.size());
   BatchWriter out(batch);
@@ -211,7 +210,7 @@ void EncodeForward(std::vector<std::string> commands, EncodedMessage* batch, Ter
   out.AddVarint(kForwardTag);
   out.AddVarint(bytes);
   for (std::string& command : commands) {
-    out.AddVarint(payload_tag);
+    out.AddVarint(kPayloadTag);
     out.AddVarint(command.size());
     out.AddPayload(std::make_shared<const std::string>(std::move(command)));
   }

@@ -16,7 +16,7 @@ namespace raftkv::server {
 void EncodeMessage(const raft::Message& message, EncodedMessage* batch);
 // Adds a frame with commands that the leader is to propose. Large commands are not copied.
 // `bound_to` is as in ReplicaIo::Forward.
-void EncodeForward(std::vector<std::string> commands, EncodedMessage* batch, Term bound_to = {});
+void EncodeForward(std::vector<std::string> commands, EncodedMessage* batch, Term bound_to);
 // Adds a frame that holds no Raft message.
 void EncodeFrame(const peer::v1::Frame& frame, EncodedMessage* batch);
 

@@ -24,8 +24,8 @@ struct HashKvQuestion {
 };
 
 // Asks a member for its hash, and blocks until it answers or `stop`, which is called regularly,
-// returns true. Returns kUnavailable if the member can't be reached, kCorruption if it found its
-// data damaged, and kOutOfRange if a member with an older version does not have the revision.
+// returns true. Returns kUnavailable if the member can't be reached, and kCorruption if it found its
+// data damaged.
 StatusOr<HashKvAnswer> AskHashKv(const HashKvQuestion& question,
                                  const std::function<bool()>& stop = nullptr);
 

@@ -294,6 +294,16 @@ void PeerService::SetMembers(const Membership& committed) {
   }
 }
 
+void PeerService::RefuseOldMembers() {
+  std::unique_lock lock(mutex_);
+  const std::set<std::shared_ptr<OpenStream>> streams = streams_;
+  lock.unlock();
+  for (const auto& stream : streams) {
+    if (stream->tells_level) continue;
+    if (const grpc::Status age = check_.CheckAge(stream->from); !age.ok()) stream->End(age);
+  }
+}
+
 grpc::Status PeerService::Admit(const PeerCaller& caller,
                                 const std::shared_ptr<OpenStream>& stream) {
   if (grpc::Status fault = check_.Check(caller); !fault.ok()) return fault;
@@ -304,6 +314,7 @@ grpc::Status PeerService::Admit(const PeerCaller& caller,
     handlers_.on_contact(caller.from, caller.from_url);
   }
   stream->from = caller.from;
+  stream->tells_level = caller.tells_level;
   std::lock_guard lock(mutex_);
   // It may have been removed since it was checked, and SetMembers looks only once.
   if (check_.IsRemoved(caller.from)) return RemovedRefusal(caller.from);
@@ -413,12 +424,16 @@ void PeerService::AcceptStanding() {
       },
       [this](Call* call) {
         grpc::Status fault = check_.CheckNewcomer(ReadPeerCaller(call->context()));
-        peer::v1::StandingResponse response;
-        if (fault.ok() && handlers_.standing) response = handlers_.standing(call->request());
-        if (fault.ok() && (!handlers_.standing ||
-                           (response.has_no_data() && !call->request().accepts_no_data()))) {
+        // A node asks this before it joins, and every version since 0.5.0 sets that field.
+        if (fault.ok() && !call->request().accepts_no_data()) {
+          fault = {grpc::StatusCode::FAILED_PRECONDITION,
+                   std::string("the caller runs 0.4.0 or older. ") + datadir::kHowToUpgrade};
+        }
+        if (fault.ok() && !handlers_.standing) {
           fault = {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
         }
+        peer::v1::StandingResponse response;
+        if (fault.ok()) response = handlers_.standing(call->request());
         call->FinishAs(fault, response);
       });
 }
@@ -488,7 +503,7 @@ void PeerService::AcceptRelay() {
       },
       [this](Call* call) {
         const PeerCaller caller = ReadPeerCaller(call->context());
-        // UNIMPLEMENTED would send the caller to the client URL.
+        // UNIMPLEMENTED would send a caller of 0.5.0 to the client URL.
         const grpc::Status fault = handlers_.relay
                                        ? check_.Check(caller)
                                        : grpc::Status(grpc::StatusCode::FAILED_PRECONDITION,
@@ -517,21 +532,19 @@ void PeerService::AcceptHashKv() {
           call->FinishAs(fault, {});
           return;
         }
-        handlers_.hash_kv(
-            call->request().revision(), [call](Status status, const HashKvAnswer& answer) {
-              if (status.code() == Code::kOutOfRange && call->request().hash_optional()) {
-                status = Status::Ok();
-              }
-              peer::v1::HashKvResponse response;
-              response.set_hash(answer.hash);
-              response.set_revision(answer.revision);
-              response.set_compact_revision(answer.compact_revision);
-              response.set_applied_index(answer.applied.value());
-              response.set_current_revision(answer.current_revision);
-              response.set_leases_hash(answer.leases_hash);
-              response.set_leases_index(answer.leases_index.value());
-              call->FinishAs(ToGrpc(status), response);
-            });
+        handlers_.hash_kv(call->request().revision(),
+                          [call](Status status, const HashKvAnswer& answer) {
+                            if (status.code() == Code::kOutOfRange) status = Status::Ok();
+                            peer::v1::HashKvResponse response;
+                            response.set_hash(answer.hash);
+                            response.set_revision(answer.revision);
+                            response.set_compact_revision(answer.compact_revision);
+                            response.set_applied_index(answer.applied.value());
+                            response.set_current_revision(answer.current_revision);
+                            response.set_leases_hash(answer.leases_hash);
+                            response.set_leases_index(answer.leases_index.value());
+                            call->FinishAs(ToGrpc(status), response);
+                          });
       });
 }
 

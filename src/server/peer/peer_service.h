@@ -30,7 +30,7 @@ namespace raftkv::server {
 class SnapshotReceiver;
 
 // Receives the frames from one peer, in order. Called on the thread that reads them: the event
-// loop's, or gRPC's for streams of older versions. Must not block.
+// loop's, or gRPC's for streams that have lost their mark. Must not block.
 using PeerSink = std::function<void(NodeId from, peer::v1::FrameBatch&& batch)>;
 
 // Holds the functions through which the service uses the node. They are called on several threads
@@ -102,6 +102,8 @@ class PeerService {
   // Pass the committed configuration, not merely the one in force, because a leader that removes
   // itself leads until its removal is committed, and its messages are needed until then.
   void SetMembers(const Membership& committed);
+  // Ends the streams of members that have turned out to be too old. Thread-safe.
+  void RefuseOldMembers();
 
  private:
   // Lets the service end a stream from a member, whether gRPC or the event loop reads it.
@@ -112,6 +114,7 @@ class PeerService {
     virtual void End(const grpc::Status& status) = 0;
 
     NodeId from;
+    bool tells_level = false;
     uint64_t number = 0;  // streams are numbered as they are admitted
   };
   class Reader;

@@ -4,12 +4,15 @@
 #include <chrono>
 #include <future>
 
+#include "common/errors/reason.h"
 #include "common/random_id.h"
 #include "common/stop.h"
+#include "datadir/old_members.h"
 #include "raft.grpc.pb.h"
-#include "server/net/member_client.h"
+#include "rpc.grpc.pb.h"
 #include "server/net/peer_metadata.h"
 #include "server/peer/first_start_wait.h"
+#include "store/records/command.h"
 
 namespace raftkv::server {
 namespace {
@@ -83,6 +86,7 @@ peer::v1::StandingResponse EncodeStanding(const start::Standing& standing, int64
   message.set_run(standing.run);
   message.set_applied_ms(standing.applied_ms);
   message.set_heard_leader_ms(standing.heard_leader_ms);
+  message.set_feature_level(store::kFeatureLevel);
   return message;
 }
 
@@ -103,6 +107,7 @@ start::Standing DecodeStanding(const peer::v1::StandingResponse& message) {
   standing.run = message.run();
   standing.applied_ms = message.applied_ms();
   standing.heard_leader_ms = message.heard_leader_ms();
+  standing.tells_level = message.feature_level() != 0;
   return standing;
 }
 
@@ -159,13 +164,12 @@ start::Peer RecoveryCalls::AskAtPeerUrl(const std::string& text, const start::Qu
   }
   Status asked = AskStanding(*url, questions.own, patience, &peer);
   // A member names its leader for a while after that one has gone, so that proves no majority.
-  if (asked.code() == Code::kUnimplemented || (peer.standing && !peer.standing->leader.none())) {
+  if (peer.standing && !peer.standing->leader.none()) {
     asked = AskMembers(*url, patience, &peer);
   } else if (asked.ok()) {
     asked = {Code::kUnavailable, "asking " + text + ": it has no leader"};
   }
-  if (peer.failure.ok()) peer.failure = asked;
-  if (peer.standing && peer.standing->peer_urls.empty()) peer.standing->peer_urls = {text};
+  if (peer.failure.ok() || asked.reason() == Reason::kTooOld) peer.failure = asked;
   return peer;
 }
 
@@ -188,19 +192,29 @@ Status RecoveryCalls::AskStanding(const Url& url, const std::optional<start::Sta
   request.set_accepts_no_data(true);
   if (own) *request.mutable_own() = EncodeStanding(*own, asked_ms);
   peer::v1::StandingResponse response;
-  RAFTKV_RETURN_IF_ERROR(
-      FromPeerStatus(CallPeer(peers_, patience.stop, url, patience.for_each,
-                              &peer::v1::Peer::Stub::Standing, request, &response),
-                     "asking " + url.ToString()));
+  const Status asked = FromPeerStatus(CallPeer(peers_, patience.stop, url, patience.for_each,
+                                               &peer::v1::Peer::Stub::Standing, request, &response),
+                                      "asking " + url.ToString());
+  if (asked.code() == Code::kUnimplemented) {
+    return asked.WithMessage(url.ToString() +
+                             " is no peer URL of raftkv, or runs 0.2.0 or older. " +
+                             datadir::kHowToUpgrade);
+  }
+  RAFTKV_RETURN_IF_ERROR(asked);
   if (response.has_no_data()) {
     peer->without_data = RollbackIn(response);
     return {Code::kUnavailable, "asking " + url.ToString() + ": this member has not started yet"};
   }
+  if (response.feature_level() == 0 && response.run() == 0) {
+    const char* const version = response.history().empty() ? "0.3.0" : "0.4.0";
+    return {Code::kFailedPrecondition,
+            response.name() + " runs version " + version + ". " + datadir::kHowToUpgrade,
+            Reason::kTooOld};
+  }
   peer->standing = DecodeStanding(response);
   // The peer read its clock at some moment of the call.
-  if (const int64_t theirs = response.wall_ms(); theirs != 0) {
-    peer->clock_ahead_ms = theirs - std::clamp(theirs, asked_ms, std::max(asked_ms, WallMs()));
-  }
+  const int64_t theirs = response.wall_ms();
+  peer->clock_ahead_ms = theirs - std::clamp(theirs, asked_ms, std::max(asked_ms, WallMs()));
   return Status::Ok();
 }
 
@@ -235,10 +249,14 @@ std::optional<start::Peer> RecoveryCalls::FindMajorityAtClientUrl(NodeId member,
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
   etcdserverpb::MemberListResponse response;
-  if (patience.stop.stop_requested() ||
-      !AskAtClientUrl(clients_, url,
-                      {"/etcdserverpb.Cluster/MemberList", request, &response, patience.for_each})
-           .ok() ||
+  const StatusOr<Url> parsed = ParseUrl(url);
+  if (!parsed.ok() || patience.stop.stop_requested()) return std::nullopt;
+  grpc::ChannelArguments arguments;
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  etcdserverpb::Cluster::Stub stub(clients_.Connect(*parsed, arguments));
+  grpc::ClientContext context;
+  context.set_deadline(std::chrono::system_clock::now() + patience.for_each);
+  if (!stub.MemberList(&context, request, &response).ok() ||
       response.header().cluster_id() != own.history.cluster.value() ||
       response.header().member_id() != member.value()) {
     return std::nullopt;
@@ -270,9 +288,6 @@ Status RecoveryCalls::AskToHeal(const start::Peer& cluster, const start::HealCal
     const grpc::Status status = CallPeer(peers_, stop_, *url, kHealCallPatience,
                                          &peer::v1::Peer::Stub::Heal, request, &response);
     if (status.ok()) return Status::Ok();
-    if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
-      return {Code::kUnimplemented, "the leader runs a version that can't heal members"};
-    }
     const bool is_final = status.error_code() == grpc::StatusCode::NOT_FOUND;
     failure = {is_final ? Code::kNotFound : Code::kUnavailable,
                "the leader says: " + status.error_message()};

@@ -77,7 +77,7 @@ class Transport {
 
   // Sends client writes to the leader. Returns false if nothing was sent, because no stream is open
   // or it is backed up. Then the writes were definitely not proposed.
-  bool Forward(NodeId leader, std::vector<std::string> payloads, Term bound_to = {});
+  bool Forward(NodeId leader, std::vector<std::string> payloads, Term bound_to);
   // Sends a frame that may be lost.
   void SendFrame(NodeId to, const peer::v1::Frame& frame);
   // Sends notes, which may be lost too.

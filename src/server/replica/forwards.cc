@@ -1,5 +1,6 @@
 #include "server/replica/forwards.h"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
@@ -11,7 +12,7 @@ namespace raftkv::server {
 
 void Forwards::Add(ReplicaWrite write) {
   const uint64_t id = write.id;
-  forwarded_[id] = {std::move(write), core_->term(), bound_to(), ++sent_};
+  forwarded_[id] = {std::move(write), core_->term(), ++sent_};
 }
 
 store::ApplyCallback Forwards::Take(const Entry& entry) {
@@ -26,7 +27,7 @@ void Forwards::OnRefused(uint64_t id, Term bound_to, const Status& status) {
   const auto it = forwarded_.find(id);
   if (it == forwarded_.end()) return;
   // The refusal of an earlier attempt says nothing about the one that is under way.
-  if (it->second.bound_to != bound_to && !Mutated(Mutation::kStaleRefusal)) return;
+  if (it->second.sent_in != bound_to && !Mutated(Mutation::kStaleRefusal)) return;
   if (status.ok()) {
     it->second.is_missed = has_missed_ = true;
   } else {
@@ -36,17 +37,11 @@ void Forwards::OnRefused(uint64_t id, Term bound_to, const Status& status) {
 
 // Terms never decrease along the log. So what was bound to an earlier term, and has not come before
 // a committed entry of `term`, will never be committed.
-void Forwards::SettleBefore(Term term, Time unbound_until) {
+void Forwards::SettleBefore(Term term) {
   if (term <= settled_term_) return;
   settled_term_ = term;
   for (auto& [id, forwarded] : forwarded_) {
-    if (forwarded.sent_in >= term || forwarded.is_missed) continue;
-    if (forwarded.bound_to.none()) {
-      // An older version would still propose it if it led again. Only its refusal can settle this.
-      forwarded.write.deadline = std::min(forwarded.write.deadline, unbound_until);
-    } else {
-      forwarded.is_missed = has_missed_ = true;
-    }
+    if (forwarded.sent_in < term && !forwarded.is_missed) forwarded.is_missed = has_missed_ = true;
   }
 }
 

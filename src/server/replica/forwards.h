@@ -2,7 +2,6 @@
 // that its fate is known once a later term has committed (docs/internals/durability.md).
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -22,18 +21,13 @@ class Forwards {
 
   Forwards(const raft::Core* core, WriteFailures* failures) : core_(core), failures_(failures) {}
 
-  // Reports that the leader of `term` takes writes that are bound to a term. Older versions don't.
-  void OnLeaderTakesBoundWrites(Term term) { binding_term_ = std::max(binding_term_, term); }
-  // Returns the term to which a write is bound that is sent now, or none.
-  Term bound_to() const { return binding_term_ == core_->term() ? binding_term_ : Term(); }
-
   void Add(ReplicaWrite write);
   // Returns the callback of the write that `entry` holds, or null if it is none of these.
   store::ApplyCallback Take(const Entry& entry);
   // Reports that the leader did not take a write. With an OK `status` it is sent again.
   void OnRefused(uint64_t id, Term bound_to, const Status& status);
-  // Reports a committed entry of `term`. Writes that are bound to no term get until `unbound_until`.
-  void SettleBefore(Term term, Time unbound_until);
+  // Reports a committed entry of `term`.
+  void SettleBefore(Term term);
   // Moves the writes that may be sent again to the front of `to`. Returns whether the leader is
   // another one now: the same would only refuse them again at once.
   bool TakeMissed(std::deque<ReplicaWrite>* to);
@@ -51,7 +45,6 @@ class Forwards {
   struct Forwarded {
     ReplicaWrite write;  // keeps its command, to send it again
     Term sent_in;
-    Term bound_to;           // the same, or none if the leader runs an older version
     uint64_t number = 0;     // forwards are numbered as they are sent
     bool is_missed = false;  // this attempt can never be applied
   };
@@ -62,7 +55,6 @@ class Forwards {
   bool has_missed_ = false;
   // For each connection, the number of its last forward that was found in the log, while older ones wait.
   std::unordered_map<uint64_t, uint64_t> last_found_;
-  Term binding_term_;
   Term settled_term_;  // of the last entry that was handed out to be applied
   uint64_t sent_ = 0;
 };

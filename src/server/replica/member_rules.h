@@ -19,7 +19,6 @@ struct ClusterView {
   std::set<NodeId> caught_up;   // members that can vote without holding up commits
   std::set<NodeId> awaited;     // not heard from yet, because this leader is new
   std::set<NodeId> unfit = {};  // sick, or far behind in applying (HealthJudge::IsFit)
-  bool allows_sites = true;     // all members have kFeatureLevelOfSites
 };
 
 // Returns whether the nodes in `active` include a majority of `voters`.

@@ -302,7 +302,7 @@ void Replica::CarryOut(raft::Output output, Time now) {
   if (output.append) backlog_.OnAppend(*output.append);
   ReportBacklog();
   if (output.role) CarryOutRole(*output.role);
-  if (output.role && Mutated(Mutation::kResendEarly)) SettleForwardsBefore(core_->term(), now);
+  if (output.role && Mutated(Mutation::kResendEarly)) forwards_.SettleBefore(core_->term());
   // Before the append: the leader's followers write in parallel with its own disk (thesis 10.2.1).
   for (raft::Message& message : output.send) pacer_.Add(std::move(message), now);
   SendIfDue(now);
@@ -347,7 +347,7 @@ void Replica::CarryOutApply(raft::ApplyTask task, Time now) {
     if (!proposals_.Take(batch.entries[i], &done)) done = forwards_.Take(batch.entries[i]);
     if (done) batch.waiters.emplace_back(i, std::move(done));
   }
-  SettleForwardsBefore(batch.entries.back().term, now);
+  forwards_.SettleBefore(batch.entries.back().term);
   ApplyIfDue(now);
 }
 

@@ -149,7 +149,6 @@ class Replica {
   // These two are as in Succession.
   bool OnStreamEnded(NodeId peer) { return succession_.OnStreamEnded(peer); }
   void OnPeerGone(NodeId peer) { succession_.OnPeerGone(peer); }
-  void OnLeaderTakesBoundWrites(Term term) { forwards_.OnLeaderTakesBoundWrites(term); }
   // Takes writes that the node `from` forwarded for its clients (see ReplicaIo::Forward).
   void OnForward(NodeId from, Term bound_to, std::vector<std::string> commands) {
     forwarded_here_.push_back({from, bound_to, std::move(commands)});
@@ -235,7 +234,6 @@ class Replica {
   // In replica_forwards.cc.
   void ForwardWrites(NodeId leader);
   void ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> time_ms, Time now);
-  void SettleForwardsBefore(Term term, Time now);
   void ParkBehindEarlierWrites();
 
   // In replica_reads.cc.

@@ -23,7 +23,7 @@ void Replica::ForwardWrites(NodeId leader) {
       commands.push_back(waiting_writes_[commands.size()].command);
     }
     const size_t taken = commands.size();
-    if (!io_->Forward(leader, forwards_.bound_to(), std::move(commands))) return;  // parked
+    if (!io_->Forward(leader, core_->term(), std::move(commands))) return;  // parked
     for (size_t i = 0; i < taken; ++i, waiting_writes_.pop_front())
       forwards_.Add(std::move(waiting_writes_.front()));
   }
@@ -33,6 +33,7 @@ void Replica::ForwardWrites(NodeId leader) {
 // again.
 void Replica::ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> time_ms, Time now) {
   auto& [from, bound_to, commands] = forwarded;
+  // 0.5.0 names no term if it knows the leader only from a snapshot.
   const bool is_in_term =
       bound_to.none() || bound_to == core_->term() || Mutated(Mutation::kForwardAnyTerm);
   std::vector<Payload> payloads;
@@ -88,10 +89,6 @@ void Replica::OnForwardRefused(Term bound_to, const std::vector<uint64_t>& reque
                         : reason == ForwardRefusal::kOverloaded ? log_room_.Refuse()
                                                                 : Status::Ok());
   }
-}
-
-void Replica::SettleForwardsBefore(Term term, Time now) {
-  forwards_.SettleBefore(term, now + options_.tick * options_.election_ticks);
 }
 
 // Holds back the writes of connections that have an earlier write which may be sent later.

@@ -30,7 +30,7 @@ class ReplicaIo {
   // --- The other members. Messages may be lost. ---
   virtual void Send(const std::vector<raft::Message>& messages) = 0;
   // Sends clients' writes to the leader. Returns false if nothing was sent, and nothing will be.
-  // They must arrive at most once. Unless `bound_to` is none, they may be proposed only in that term.
+  // They must arrive at most once. They may be proposed only in the term `bound_to`.
   virtual bool Forward(NodeId leader, Term bound_to, std::vector<std::string> commands) = 0;
   virtual void RefuseForward(NodeId to, Term bound_to, const std::vector<uint64_t>& request_ids,
                              ForwardRefusal reason) = 0;

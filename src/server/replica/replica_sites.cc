@@ -10,7 +10,6 @@
 namespace raftkv::server {
 
 void Replica::CompleteView(ClusterView* view) const {
-  view->allows_sites = io_->feature_level() >= store::kFeatureLevelOfSites;
   for (const NodeId id : view->membership.All()) {
     if (id != core_->id() && !judge_.IsFit(id)) view->unfit.insert(id);
   }

@@ -72,7 +72,6 @@ StatusOr<std::set<NodeId>> FindNewVoters(const Membership& members, const SiteSw
 
 StatusOr<Membership> SetSite(const ClusterView& view, const std::set<NodeId>& members,
                              const std::string& site) {
-  if (!view.allows_sites) return ErrMembersTooOld();
   RAFTKV_RETURN_IF_ERROR(CheckSiteName(site));
   Membership target = view.membership;
   for (const NodeId id : members) {
@@ -85,7 +84,6 @@ StatusOr<Membership> SetSite(const ClusterView& view, const std::set<NodeId>& me
 
 StatusOr<Membership> AddToSite(const ClusterView& view, const NewSiteMember& added,
                                size_t learners_max) {
-  if (!view.allows_sites) return ErrMembersTooOld();
   RAFTKV_RETURN_IF_ERROR(CheckSiteName(added.site));
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> urls, CheckPeerUrls(added.peer_urls));
   const Membership& members = view.membership;
@@ -106,7 +104,6 @@ bool IsReadyToVote(const ClusterView& view, NodeId id) {
 }
 
 StatusOr<Membership> SwitchSites(const ClusterView& view, const SiteSwitch& request) {
-  if (!view.allows_sites) return ErrMembersTooOld();
   const Membership& now = view.membership;
   RAFTKV_ASSIGN_OR_RETURN(const std::set<NodeId> chosen, FindNewVoters(now, request));
   Membership target = now;
@@ -137,7 +134,6 @@ StatusOr<Membership> SwitchSites(const ClusterView& view, const SiteSwitch& requ
 
 StatusOr<Membership> PreferLeaders(const ClusterView& view,
                                    const std::vector<std::set<NodeId>>& ranks) {
-  if (!view.allows_sites) return ErrMembersTooOld();
   if (ranks.size() > UINT8_MAX) return InvalidArgument("raftkv: too many preferred leaders");
   Membership target = view.membership;
   for (auto& [id, info] : target.info) info.leader_priority = 0;

@@ -1,5 +1,5 @@
 // Decides which changes of sites and of the preferred leader are allowed, and computes the new
-// configuration. Each returns ErrMembersTooOld unless the view allows sites.
+// configuration.
 #pragma once
 
 #include <map>

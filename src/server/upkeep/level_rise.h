@@ -5,7 +5,6 @@
 // a new level without anybody asking, as for each lease that ends, and that would stop such a member.
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -31,8 +30,7 @@ class LevelRise {
   // Returns the level to use.
   uint32_t Follow(const Members& members, Time now) {
     // The log is being replayed from its start, so nothing is known of the others' versions yet.
-    if (members.published == 0)
-      return std::min({members.common_level, level_, store::kFeatureLevelOfWholeLeases - 1});
+    if (members.published == 0) return store::kOldestFeatureLevel;
     const bool is_whole = members.published == members.configured &&
                           (members.configured >= configured_ || now - seen_at_ >= kReturnMax);
     if (members.common_level <= level_ || is_whole) {

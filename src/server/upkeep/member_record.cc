@@ -13,18 +13,6 @@
 
 namespace raftkv::server {
 
-uint32_t CommonFeatureLevel(const Membership* membership, const store::KvStore& state) {
-  if (membership == nullptr) return 1;
-  uint32_t level = datadir::LowestPublishedLevel(*membership, state.Members());
-  if (membership->HasPlacements()) level = std::max(level, store::kFeatureLevelOfSites);
-  // Once there were leases, they must be able to end. Once there were users, every write may name
-  // its user. A member that can't apply such commands has stopped, and must not hold up the others.
-  const store::AppliedRecord applied = state.applied();
-  if (applied.leases_granted > 0) level = std::max(level, store::kFeatureLevelOfLeases);
-  if (applied.auth_revision > 1) level = std::max(level, store::kFeatureLevelOfAuth);
-  return level;
-}
-
 void MemberRecord::UpdateFeatureLevel() {
   {
     const MutexLock lock(&level_mutex_);
@@ -44,10 +32,6 @@ void MemberRecord::UpdateFeatureLevel() {
   const auto stored = std::ranges::find(published, identity_.id.value(), &etcdserverpb::Member::id);
   if (stored == published.end()) return;
   holds_upgrade_ = stored->feature_level() < store::kFeatureLevel;
-  if (stored->feature_level() >= store::kFeatureLevelOfSlices &&
-      member_->feature_level() >= store::kFeatureLevelOfSlices) {
-    member_->data().recovered.log_store->AllowLineage();
-  }
   etcdserverpb::Member due;
   SetLevels(published, &due);
   if (due.finalized_level() > stored->finalized_level()) PublishAttributes();
@@ -85,11 +69,16 @@ void MemberRecord::SetLevels(const std::vector<etcdserverpb::Member>& published,
   if (level < store::kFeatureLevel) self->set_supported_level(store::kFeatureLevel);
 }
 
+// Members that have never run in this cluster don't count.
 // A restore drops what members have published, and must not end a hold by that.
 uint32_t MemberRecord::LevelInUse(const Membership* membership) const {
-  const uint32_t common = CommonFeatureLevel(membership, *store_);
-  if (!options_.holds_upgrades || !store_->Members().empty()) return common;
-  return std::min(common, member_->data().recovered.restored_level);
+  if (membership == nullptr) return store::kOldestFeatureLevel;
+  const std::vector<etcdserverpb::Member> published = store_->Members();
+  const uint32_t level = options_.holds_upgrades && published.empty()
+                             ? member_->data().recovered.restored_level
+                             : datadir::LowestPublishedLevel(*membership, published);
+  // A member whose record is older can come back only with this version.
+  return std::max(level, store::kOldestFeatureLevel);
 }
 
 Membership MemberRecord::AppliedMembership() const {
@@ -116,9 +105,7 @@ void MemberRecord::PublishClock(const store::ClockNote& note, Term term,
   // Otherwise this would overwrite the id before the others have seen it.
   if (term == naming_term_ && self.history().empty()) self.set_history(proposed_history_);
   self.set_clock_note(store::EncodeClockNote(note));
-  if (member_->feature_level() >= store::kFeatureLevelOfSharedCalendar) {
-    store::AppendSharedCalendar(self.mutable_clock_note(), store_->calendar());
-  }
+  store::AppendSharedCalendar(self.mutable_clock_note(), store_->calendar());
   member_->Propose(store::CommandType::kMemberAttributes, self.SerializeAsString(), term,
                    std::move(done));
 }
@@ -189,10 +176,7 @@ void MemberRecord::PublishAgainUnlessStopped(const Status& status) {
 // The id is unique because only a leader that has seen none proposes one, and only in its own term.
 void MemberRecord::NameHistory(Term term) {
   ClusterHistory history = identity_.history->Get();
-  if (!history.id.none() || naming_ || catching_up_ || publishing_ ||
-      member_->feature_level() < store::kFeatureLevelOfHistories) {
-    return;
-  }
+  if (!history.id.none() || naming_ || catching_up_ || publishing_) return;
   const std::vector<etcdserverpb::Member> published = store_->Members();
   if (datadir::PublishedHistory(identity_.cluster_id, published)) return;
   const Membership applied = AppliedMembership();

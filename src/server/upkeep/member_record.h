@@ -16,12 +16,6 @@
 
 namespace raftkv::server {
 
-// Returns the lowest feature level (store/records/command.h) that a member of `membership`, which may
-// be null, has published. Members that have never run in this cluster don't count, because otherwise
-// no lease could be granted until a newly added member starts. The result is never below the level of
-// the features that were already used.
-uint32_t CommonFeatureLevel(const Membership* membership, const store::KvStore& state);
-
 // All functions are thread-safe and don't block.
 class MemberRecord {
  public:
@@ -55,9 +49,8 @@ class MemberRecord {
   // Publishes it again with `note`, if this member still leads in `term`.
   void PublishClock(const store::ClockNote& note, Term term, LocalMember::Done done);
 
-  // Gives an id to a history that has none, once all members know of histories. Call it regularly
-  // while this member leads in `term` and has applied the entries of all earlier terms, on the
-  // thread that calls PublishClock.
+  // Gives an id to a history that has none. Call it regularly while this member leads in `term` and has
+  // applied the entries of all earlier terms, on the thread that calls PublishClock.
   void NameHistory(Term term);
   // Adopts the id that a leader has given to the history, or the history that it has begun after a
   // rollback. Call it after members have published.

@@ -15,8 +15,6 @@ bool Contradict(const HashKvAnswer& a, const HashKvAnswer& b) {
       a.leases_hash != b.leases_hash) {
     return true;
   }
-  // An older version does not say where it stood.
-  if (a.current_revision == 0 || b.current_revision == 0) return false;
   const auto went_back = [](const HashKvAnswer& earlier, const HashKvAnswer& later) {
     return earlier.applied <= later.applied && (earlier.current_revision > later.current_revision ||
                                                 earlier.compact_revision > later.compact_revision);

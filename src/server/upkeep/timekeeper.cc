@@ -68,9 +68,8 @@ void Timekeeper::Lead(const TimekeeperView& view, uint64_t cluster_ms) {
     began_ = view.now;
     since_ = {0, view.term_start.after_revision, view.term_start.after_index};
     was_right_.reset();
-    must_share_ = view.can_share && !view.was_shared;
+    must_share_ = !view.was_shared;
   }
-  if (!view.can_share) must_share_ = true;
   if (is_proposing_) return;
   const Agreement agreed = Agree(view, cluster_ms);
   if (!was_right_ && !agreed.is_of_all && view.now - began_ < kListenTime) return;
@@ -78,7 +77,7 @@ void Timekeeper::Lead(const TimekeeperView& view, uint64_t cluster_ms) {
   if (view.offset_ms && std::abs(agreed.offset_ms - *view.offset_ms) <= tolerance_ms) {
     since_ = {0, view.revision, view.applied};
     was_right_ = view.now;
-    if (must_share_ && view.can_share) Propose(view, *view.offset_ms);
+    if (must_share_) Propose(view, *view.offset_ms);
     return;
   }
   const Clock::duration patience = agreed.is_own ? Clock::duration(kOwnPatience) : kOthersPatience;
@@ -89,8 +88,8 @@ void Timekeeper::Lead(const TimekeeperView& view, uint64_t cluster_ms) {
 void Timekeeper::Propose(const TimekeeperView& view, int64_t offset_ms) {
   is_proposing_ = true;
   publish_({offset_ms, since_.after_revision, since_.after_index}, view.term,
-           [this, shares = view.can_share](const Status& status) {
-             if (status.ok() && shares) must_share_ = false;
+           [this](const Status& status) {
+             if (status.ok()) must_share_ = false;
              is_proposing_ = false;
            });
 }

@@ -29,7 +29,6 @@ struct TimekeeperView {
   Term term;
   NodeId leader;
   std::set<NodeId> voters;
-  bool can_share = false;  // all members would take a calendar (store/records/shared_calendar.h)
   // These are of the applied state.
   bool was_shared = false;  // a leader has shared its calendar; ignored in Timekeeper::led_term
   std::optional<int64_t> offset_ms;  // none: the calendar is empty

@@ -67,7 +67,7 @@ void TokenUseSync::Run(const std::stop_token& stop) {
 }
 
 // Asks all at once, so that a member that does not answer delays no other. Errors are not logged:
-// the transport reports members that are down, and older versions lack the call.
+// the transport reports members that are down.
 void TokenUseSync::AskOtherMembers(const std::stop_token& stop) {
   const auto deadline = std::chrono::system_clock::now() + period_;
   const auto ask = [&](NodeId id, const Url& url) {

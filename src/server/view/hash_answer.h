@@ -11,8 +11,7 @@ namespace raftkv::server {
 struct HashKvAnswer {
   uint64_t hash = 0;
   uint64_t revision = 0;  // the hashed revision; 0: the member lacks the requested one
-  // The member's position, all three values from the same moment. `current_revision` is 0 if the
-  // member runs an older version, which took the values at different moments.
+  // The member's position, all three values from the same moment.
   Index applied;
   uint64_t current_revision = 0;
   uint64_t compact_revision = 0;

@@ -37,7 +37,6 @@ StatusOr<HashKvAnswer> LocalMember::HashState(const ShouldStop& should_stop) con
   return AnswerOf(hash, applied());
 }
 
-// A caller is named only while authentication is on, because older versions can't apply one.
 std::string LocalMember::EncodeOwn(store::CommandType type, const std::string& body) const {
   std::optional<store::Caller> caller;
   if (state()->auth_stamp() != 0) caller.emplace();

@@ -48,7 +48,7 @@ Status Host::CheckCaller(const start::Standing& caller) {
     if (!node.removed_members().contains(caller.member)) return Status::Ok();
     return {Code::kFailedPrecondition, "the caller was removed", Reason::kRemoved};
   }
-  if (caller.knows_histories) process_->supervisor->OnRefusal(/*is_left_out=*/false);
+  if (caller.knows_histories) process_->supervisor->OnRefusal();
   if (admission == start::Admission::kLeftOut) {
     return {Code::kFailedPrecondition, datadir::kLeftOutNote, Reason::kLeftOut};
   }
@@ -75,7 +75,7 @@ Host* Host::Connect(NodeId to) {
   process_->refused_until[to] = world_->now() + kRefusedPauseUs;
   Later(world_->Latency(), [this, refusal] {
     if (refusal.reason() != Reason::kRemoved) {
-      return process_->supervisor->OnRefusal(refusal.reason() == Reason::kLeftOut);
+      return process_->supervisor->OnRefusal();
     }
     process_->end_reason = refusal.message();
     process_->supervisor->OnRemoved(refusal.message());

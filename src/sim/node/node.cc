@@ -206,9 +206,6 @@ void SimNode::Receive(Packet packet) {
   const SimEnv::Scope scope(&env_);
   server::Replica& replica = *process_->replica;
   if (auto* message = std::get_if<raft::Message>(&packet.body)) {
-    if (options_.binds_writes && std::holds_alternative<raft::AppendRequest>(message->body)) {
-      replica.OnLeaderTakesBoundWrites(message->term);
-    }
     replica.Step(std::move(*message));
   } else if (auto* writes = std::get_if<ForwardedWrites>(&packet.body)) {
     replica.OnForward(packet.from, writes->bound_to, std::move(writes->commands));
@@ -234,7 +231,6 @@ void SimNode::Send(const std::vector<raft::Message>& messages) {
 // Now and then the stream to the leader is down, and the sender knows.
 bool SimNode::Forward(NodeId leader, Term bound_to, std::vector<std::string> commands) {
   if (!options_.is_timed && rng_.Percent(10)) return false;
-  process_->has_unbound_writes |= bound_to.none();
   process_->outbox.push_back({id_, leader, ForwardedWrites{bound_to, std::move(commands)}});
   return true;
 }

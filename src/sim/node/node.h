@@ -46,7 +46,6 @@ struct NodeOptions {
   uint32_t page_bytes = 4096;
   uint64_t wal_fill_bytes = 0;  // zeros written ahead in the WAL
   bool lazy_output = false;     // gives the core several inputs before carrying out its output
-  bool binds_writes = true;     // false: forwards writes as to a leader of an older version
   // For sim/timed: leaves nothing to chance, and carries out the core's output only in Wake.
   bool is_timed = false;
 };
@@ -269,8 +268,6 @@ class SimNode : private server::ReplicaIo {
     store::AppliedRecord applied;  // as of the last EndApply
     std::function<bool()> has_room;
     std::set<NodeId> removed_members;
-    // Whether it has forwarded writes as to an older version, which may propose them at any later time.
-    bool has_unbound_writes = false;
     uint64_t bytes_applied = 0;
     uint32_t feature_level = store::kFeatureLevel;
     bool is_removed = false;

@@ -57,8 +57,7 @@ std::vector<Answer> SimNode::TakeAnswers() {
   FrontEnd& front = services().front();
   // The product would go on, but a read must not fail unless a fault explains it.
   OrFail(front.read_failure());
-  if (front.reordered() && !process_->has_unbound_writes)
-    observer_->OnOvertaken(*this, *front.reordered());
+  if (front.reordered()) observer_->OnOvertaken(*this, *front.reordered());
   return front.TakeAnswers();
 }
 

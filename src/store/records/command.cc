@@ -145,16 +145,9 @@ uint32_t FeatureLevelOf(std::string_view payload) {
   if (payload.size() < 2) return kFeatureLevel + 1;
   const auto type = static_cast<uint8_t>(payload[1]);
   if (!IsKnownType(type)) return kFeatureLevel + 1;
-  if (type == static_cast<uint8_t>(CommandType::kRaiseRevision)) return kFeatureLevelOfRaise;
-  if (type == static_cast<uint8_t>(CommandType::kCopy)) return kFeatureLevelOfCopy;
-  if (type == static_cast<uint8_t>(CommandType::kRule)) return kFeatureLevelOfRules;
-  if (type == static_cast<uint8_t>(CommandType::kProtectCopy)) return kFeatureLevelOfProtection;
   const auto flags =
       static_cast<uint8_t>(payload.size() > kFlagsOffset ? payload[kFlagsOffset] : 0);
-  if ((flags & kBoundsFlag) != 0) return kFeatureLevelOfBounds;
-  const bool has_caller = (flags & kCallerFlag) != 0;
-  if (has_caller || type == static_cast<uint8_t>(CommandType::kAuth)) return kFeatureLevelOfAuth;
-  return type <= static_cast<uint8_t>(CommandType::kSessionLimits) ? 1 : kFeatureLevelOfLeases;
+  return (flags & kBoundsFlag) != 0 ? kFeatureLevelOfBounds : kOldestFeatureLevel;
 }
 
 StatusOr<Command> DecodeCommand(std::string_view payload) {

@@ -56,28 +56,9 @@ std::string_view CommandTypeName(CommandType type);
 // The feature level of this version, which says what its members can apply. Raise it by one when
 // you add a command type or a flag. Members publish their level, and the leader refuses commands
 // that some member could not apply, because such a command would end that member.
-//   1  all types up to kSessionLimits. Members that publish no level have this one.
-//   2  the same; members publish their level.
-//   3  leases: all types up to kLeaseCheckpoint.
-//   4  kAuth, and commands that name their user.
-//   5  kRaiseRevision.
-//   6  kCopy.
-//   7  the same; members publish their history, and check each other's.
-//   8  the same; members apply a large entry in bounded memory.
-//   9  kRule.
-//  10  the same; a configuration may have sites and leader priorities.
-//  11  kProtectCopy.
+//  11  version 0.5.0, which is the oldest that can be a member (datadir/old_members.h).
 //  12  Command::ends_leases_whole and Command::bounds.
-inline constexpr uint32_t kFeatureLevelOfLeases = 3;
-inline constexpr uint32_t kFeatureLevelOfAuth = 4;
-inline constexpr uint32_t kFeatureLevelOfRaise = 5;
-inline constexpr uint32_t kFeatureLevelOfApartValues = 5;
-inline constexpr uint32_t kFeatureLevelOfCopy = 6;
-inline constexpr uint32_t kFeatureLevelOfHistories = 7;
-inline constexpr uint32_t kFeatureLevelOfSlices = 8;
-inline constexpr uint32_t kFeatureLevelOfRules = 9;
-inline constexpr uint32_t kFeatureLevelOfSites = 10;
-inline constexpr uint32_t kFeatureLevelOfProtection = 11;
+inline constexpr uint32_t kOldestFeatureLevel = 11;
 inline constexpr uint32_t kFeatureLevelOfWholeLeases = 12;
 inline constexpr uint32_t kFeatureLevelOfBounds = 12;
 inline constexpr uint32_t kFeatureLevel = 12;

@@ -13,9 +13,6 @@
 
 namespace raftkv::store {
 
-// Below this level, some member would add the note to its own calendar instead.
-inline constexpr uint32_t kFeatureLevelOfSharedCalendar = 7;
-
 inline void AppendSharedCalendar(std::string* encoded_note, const Calendar& before_note) {
   AppendLengthPrefixed(encoded_note, before_note.Encode());
 }

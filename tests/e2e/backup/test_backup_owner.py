@@ -135,11 +135,8 @@ def test_an_election_changes_no_policy(make, place, tmp_path, odd):
     assert restored(place, *key, "--to", first) == {b"k": b"first"}
 
 
-@pytest.mark.parametrize("release", ["b6fecfe1e92c", "66e83ccdb9cc"])
-def test_an_earlier_release_verifies_and_restores_the_backup(make, place, release):
-    if not os.environ.get("RAFTKV_ALL_RELEASES"):
-        pytest.skip("runs in make test-upgrades, which compiles that release's raftkvctl")
-    ctl = releases.build(release, "raftkvctl") / "raftkvctl"
+def test_the_last_release_verifies_and_restores_the_backup(make, place):
+    ctl = releases.program(releases.LAST, "raftkvctl")
     cluster, target = make(1).start(), make(1)
     [node], [fresh] = cluster.nodes, target.nodes
     write(cluster, b"old")

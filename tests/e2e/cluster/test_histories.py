@@ -9,7 +9,6 @@ import shutil
 import pytest
 from harness import auth, releases
 from harness.backups import QUICK, values, wait_backed_up
-from harness.tiers import unavailable
 from harness.tools import members, raftkvctl, restore, run_raftkvctl
 from harness.wait import wait_until
 
@@ -115,10 +114,7 @@ def test_a_volume_that_comes_back_does_not_mix_with_the_cluster_founded_meanwhil
 
 @pytest.mark.insecure("early releases lack TLS and logins")
 def test_a_volume_of_a_version_without_history_ids_does_not_mix_either(make_cluster):
-    try:
-        older = releases.build("6c7ff7cab396") / "raftkvd"
-    except releases.NoSuchCommit as error:
-        unavailable(str(error))
+    older = releases.program("6c7ff7cab396", "raftkvd")
     cluster = make_cluster(3, heal="true")
     first, *rest = cluster.nodes
     old, _ = boot_without_volumes(cluster, older)

@@ -1,9 +1,12 @@
 """The released versions: their commits, their programs, and what tests/testdata/releases keeps of them."""
 
+import os
 import pathlib
 import subprocess
 
+import pytest
 from harness.cluster import REPO
+from harness.tiers import unavailable
 
 DATA_DIR = REPO / "tests/testdata/releases"
 
@@ -22,9 +25,7 @@ def commits():
     return [line.split()[0] for line in entries_of(DATA_DIR / "commits.txt")]
 
 
-def upgraded_from():
-    """Returns the releases that are compiled for the tests of upgrades, unless all are asked for."""
-    return [line.split()[0] for line in entries_of(DATA_DIR / "commits.txt") if line.endswith(" upgrade")]
+LAST = commits()[-1]
 
 
 def build(commit, *programs):
@@ -35,3 +36,13 @@ def build(commit, *programs):
         raise NoSuchCommit(done.stderr.strip())
     assert done.returncode == 0, done.stderr
     return pathlib.Path(done.stdout.strip())
+
+
+def program(commit, name):
+    """Returns the path of a release's program for a test. Only `make test-upgrades` compiles earlier releases."""
+    if commit != LAST and not os.environ.get("RAFTKV_ALL_RELEASES"):
+        pytest.skip(f"make test-upgrades runs this, and compiles {commit}")
+    try:
+        return build(commit, name) / name
+    except NoSuchCommit as error:
+        return unavailable(str(error))

@@ -134,11 +134,10 @@ TEST_F(RoomsTest, AResponseOnBorrowedMemoryIsCancelledWhenThatIsShort) {
 }
 
 TEST_F(RoomsTest, AConnectionThatBuffersTooMuchIsRefusedByName) {
-  const BufferRoom room{.connection_bytes_max = 1000, .memory = &memory_};
-  EXPECT_FALSE(room.IsConnectionFull(1000, {.client = 7}));
-  EXPECT_TRUE(room.IsConnectionFull(1001, {.client = 7}));
-  EXPECT_EQ(memory_.refusals().count(Limit::kBufferMemory), 1u);
-  EXPECT_EQ(memory_.refusals().TakeHolder(Limit::kBufferMemory), 7u);
+  const BufferRoom room{.connection_bytes_max = 1000, .memory = &budget_};
+  EXPECT_FALSE(room.IsConnectionFull(1000, kModest));
+  EXPECT_TRUE(room.IsConnectionFull(1001, kGreedy));
+  ExpectOnlyRefusal(Limit::kBufferMemory, kGreedy.client);
 }
 
 TEST_F(RoomsTest, AFullPortRefusesOnlyAClientWithManyConnections) {

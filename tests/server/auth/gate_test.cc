@@ -195,21 +195,6 @@ class WholeApiTest : public RaftLoopTest {
   std::string response_;                // to the last Call, as text
 };
 
-// Otherwise no lease would end, and no lock become free, until that member is removed.
-TEST_F(WholeApiTest, AnOldMemberDoesNotStopLeasesThatAreInUse) {
-  etcdserverpb::Member old;
-  old.set_id(1);
-  std::promise<void> published;
-  node_.loop().Write(
-      store::EncodeCommand(store::CommandType::kMemberAttributes, 1, {}, old.SerializeAsString()),
-      [&published](store::ApplyResult&&) { published.set_value(); });
-  Await(published.get_future());
-  EXPECT_EQ(CommonFeatureLevel(node_.loop().status().membership.get(), node_.store()), 1u);
-  ASSERT_EQ(Call("/etcdserverpb.Lease/LeaseGrant", "TTL: 60", ""), "");
-  EXPECT_EQ(CommonFeatureLevel(node_.loop().status().membership.get(), node_.store()),
-            store::kFeatureLevelOfLeases);
-}
-
 // Node 1, with authentication on, a user without rights, a lease that holds a key of root's, and an
 // election that is won.
 class GateTest : public WholeApiTest {

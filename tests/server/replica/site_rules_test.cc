@@ -90,9 +90,6 @@ TEST(SiteRulesTest, MistakesAreRefused) {
   EXPECT_THAT(
       AddToSite(AllWell(SixMembers("")), {NodeId(7), UrlsAt(7), "east"}, 3).status().message(),
       HasSubstr("no site yet"));
-  view.allows_sites = false;
-  EXPECT_EQ(SetSite(view, Nodes({1}), "east").status(), ErrMembersTooOld());
-  EXPECT_EQ(PreferLeaders(view, {Nodes({1})}).status(), ErrMembersTooOld());
 }
 
 TEST(SiteRulesTest, ANewMemberGetsTheRoleAndPriorityOfItsSiteBesideThreeStandbys) {
@@ -140,9 +137,7 @@ TEST(SiteRulesTest, WithoutSitesLearnersComeBackAsLearners) {
       datadir::AloneIn(SixMembers("", ""), NodeId(4), UrlsAt(4), ReturningRoles::kAsBefore);
   const Membership whole = HealAll(alone, {1, 2, 3, 5, 6});
   EXPECT_EQ(whole.learners, Nodes({15, 16}));
-  EXPECT_FALSE(whole.HasPlacements()) << "older versions can read it again";
-  EXPECT_FALSE(datadir::AloneIn(SixMembers("", ""), NodeId(4), UrlsAt(4), ReturningRoles::kAllVote)
-                   .HasPlacements());
+  EXPECT_FALSE(whole.HasPlacements());
 }
 
 // Member N + 20 is called nN, and runs on machine N + `moved_by`.

@@ -50,16 +50,7 @@ class TimekeeperTest : public testing::Test {
                      }};
 };
 
-TEST_F(TimekeeperTest, TheCalendarIsSharedOnceWhenTheLastMemberIsUpgraded) {
-  Run({0, 0, 0});
-  EXPECT_TRUE(notes_.empty());
-  view_.can_share = true;
-  Run({0, 0, 0});
-  EXPECT_EQ(notes_, (std::vector<store::ClockNote>{{0, 9, Index()}}));
-}
-
 TEST_F(TimekeeperTest, ANewLeaderSharesTheCalendarOnlyIfNobodyHas) {
-  view_.can_share = true;
   Run({0, 0, 0});
   EXPECT_TRUE(notes_.empty());
   view_.was_shared = false;

@@ -25,11 +25,9 @@ std::string MemberSurvey::Ask(size_t index, const char* method,
   constexpr std::chrono::milliseconds kTimeout{1000};
   if (members[index].clienturls().empty()) return "it has never started";
   std::string url = "its peer URL";
-  const Status status = client.Ask(
-      members[index],
-      {method, request, response, kTimeout, token_for, /*is_repeatable=*/true, /*is_survey=*/true},
-      &url);
-  if (status.reason() == Reason::kLoginNeedsTls) return status.message();
+  const Status status =
+      client.Ask(members[index],
+                 {method, request, response, kTimeout, token_for, /*is_repeatable=*/true}, &url);
   if (!status.ok()) {
     // gRPC's errors are long chains that end with the cause.
     const std::string chain = ": " + status.message();
@@ -38,7 +36,7 @@ std::string MemberSurvey::Ask(size_t index, const char* method,
            (status.code() == Code::kUnimplemented ? "; its version is too old for this" : "");
   }
   if (answerer() != members[index].id())
-    return "another member answers at " + url + "; check --advertise-client-urls";
+    return "another member answers at " + url + "; check the peer URLs";
   return "";
 }
 

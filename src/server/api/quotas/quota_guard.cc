@@ -84,10 +84,7 @@ struct QuotaGuard::CheckOf final : Check {
 };
 
 QuotaGuard::QuotaGuard(RequestPath* path, const store::KvStore* store, ReadLanes* lanes)
-    : path_(path),
-      store_(store),
-      lanes_(lanes),
-      ledger_(path->admission()->quotas()) {}
+    : path_(path), store_(store), lanes_(lanes), ledger_(path->admission()->quotas()) {}
 
 template <typename Response, typename Request>
 void QuotaGuard::Submit(store::CommandType type, const Request& request,

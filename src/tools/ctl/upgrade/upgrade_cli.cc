@@ -33,12 +33,10 @@ int ShowUpgrade(const Subcommands::Context& c) {
       rows.push_back({NameOf(member), "no response", "", "", ""});
       continue;
     }
-    // Older versions don't say what they support.
     const auto supported =
         static_cast<uint32_t>(MetricOf(member, "raftkv_supported_feature_level"));
     rows.push_back({NameOf(member), member.report().version(), std::to_string(LevelAt(member)),
-                    supported == 0 ? "" : std::to_string(supported),
-                    HoldsUpgrade(member) ? "yes" : "no"});
+                    std::to_string(supported), HoldsUpgrade(member) ? "yes" : "no"});
     list.back().update({{"version", member.report().version()},
                         {"feature_level", LevelAt(member)},
                         {"supported_level", supported},
@@ -70,10 +68,8 @@ int FinalizeUpgrade(const Subcommands::Context& c) {
   }
   const raftkvpb::FinalizeRequest request;
   raftkvpb::FinalizeResponse response;
-  CallResult result = c.client->Change(
+  const CallResult result = c.client->Change(
       Bind<raftkvpb::Upgrade>(&raftkvpb::Upgrade::Stub::Finalize, request, &response));
-  if (result.code == grpc::StatusCode::UNIMPLEMENTED)
-    result.error = result.endpoint + " runs an older version; upgrade all members first";
   if (const int code = Report(result, kFinalize, c.output); code != kExitOk) return code;
 
   Clock* const clock = c.client->clock();
