@@ -11,7 +11,6 @@
 #include "server/net/queue_stream.h"
 #include "server/net/rpc_status.h"
 #include "server/net/server_arguments.h"
-#include "server/net/unary_call.h"
 #include "server/peer/link_pulse.h"
 #include "server/snapshot/snapshot_receiver.h"
 
@@ -256,17 +255,28 @@ Status PeerService::Listen(const std::vector<Url>& urls, rpc::EventLoop* event_l
   return Status::Ok();
 }
 
+template <typename Call>
+void PeerService::Accept(auto request, void (PeerService::*serve)(Call*)) {
+  Call::Start(
+      loop_.open(),
+      [this, request](auto* context, auto* message, auto* writer, void* tag) {
+        (service_.*request)(context, message, writer, loop_.queue(), loop_.queue(), tag);
+      },
+      std::bind_front(serve, this));
+}
+
 void PeerService::Start() {
+  using Service = peer::v1::Peer::AsyncService;
   loop_.Start();
   AcceptStream();
   AcceptSnapshot();
-  AcceptMembers();
-  AcceptFirstStart();
-  AcceptHeal();
-  AcceptStanding();
-  AcceptHashKv();
-  AcceptTokenUses();
-  AcceptRelay();
+  Accept(&Service::RequestMembers, &PeerService::ServeMembers);
+  Accept(&Service::RequestFirstStart, &PeerService::ServeFirstStart);
+  Accept(&Service::RequestHeal, &PeerService::ServeHeal);
+  Accept(&Service::RequestStanding, &PeerService::ServeStanding);
+  Accept(&Service::RequestHashKv, &PeerService::ServeHashKv);
+  Accept(&Service::RequestTokenUses, &PeerService::ServeTokenUses);
+  Accept(&Service::RequestRelay, &PeerService::ServeRelay);
   StrayCall::Expect(&other_calls_, &loop_);
 }
 
@@ -369,183 +379,128 @@ void PeerService::AcceptSnapshot() {
                            });
 }
 
-void PeerService::AcceptMembers() {
-  using Call = UnaryCall<peer::v1::MembersRequest, peer::v1::MembersResponse>;
-  Call::Start(
-      loop_.open(),
-      [this](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestMembers(context, request, writer, loop_.queue(), loop_.queue(), tag);
-      },
-      [this](Call* call) {
-        grpc::Status status = check_.CheckNewcomer(ReadPeerCaller(call->context()));
-        if (status.ok() && !handlers_.members) {
-          status = {grpc::StatusCode::UNIMPLEMENTED, "this node does not list members"};
-        }
-        if (!status.ok()) {
-          call->FinishAs(status, {});
-          return;
-        }
-        handlers_.members([call](StatusOr<JoinedCluster> cluster) {
-          call->FinishAs(ToGrpc(cluster.status()),
-                         cluster.ok() ? Describe(*cluster) : peer::v1::MembersResponse());
-        });
-      });
+void PeerService::ServeMembers(
+    UnaryCall<peer::v1::MembersRequest, peer::v1::MembersResponse>* call) {
+  grpc::Status status = check_.CheckNewcomer(ReadPeerCaller(call->context()));
+  if (status.ok() && !handlers_.members) {
+    status = {grpc::StatusCode::UNIMPLEMENTED, "this node does not list members"};
+  }
+  if (!status.ok()) {
+    call->FinishAs(status, {});
+    return;
+  }
+  handlers_.members([call](StatusOr<JoinedCluster> cluster) {
+    call->FinishAs(ToGrpc(cluster.status()),
+                   cluster.ok() ? Describe(*cluster) : peer::v1::MembersResponse());
+  });
 }
 
-void PeerService::AcceptHeal() {
-  using Call = UnaryCall<peer::v1::HealRequest, peer::v1::HealResponse>;
-  Call::Start(
-      loop_.open(),
-      [this](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestHeal(context, request, writer, loop_.queue(), loop_.queue(), tag);
-      },
-      [this](Call* call) {
-        const auto& urls = call->request().peer_urls();
-        grpc::Status fault =
-            check_.CheckNewcomer(ReadPeerCaller(call->context()), {urls.begin(), urls.end()});
-        if (fault.ok() && !handlers_.heal) {
-          fault = {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
-        }
-        if (!fault.ok()) {
-          call->FinishAs(fault, {});
-          return;
-        }
-        handlers_.heal(call->request(),
-                       [call](const Status& status) { call->FinishAs(ToGrpc(status), {}); });
-      });
+void PeerService::ServeHeal(UnaryCall<peer::v1::HealRequest, peer::v1::HealResponse>* call) {
+  const auto& urls = call->request().peer_urls();
+  grpc::Status fault =
+      check_.CheckNewcomer(ReadPeerCaller(call->context()), {urls.begin(), urls.end()});
+  if (fault.ok() && !handlers_.heal) {
+    fault = {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
+  }
+  if (!fault.ok()) {
+    call->FinishAs(fault, {});
+    return;
+  }
+  handlers_.heal(call->request(),
+                 [call](const Status& status) { call->FinishAs(ToGrpc(status), {}); });
 }
 
-void PeerService::AcceptStanding() {
-  using Call = UnaryCall<peer::v1::StandingRequest, peer::v1::StandingResponse>;
-  Call::Start(
-      loop_.open(),
-      [this](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestStanding(context, request, writer, loop_.queue(), loop_.queue(), tag);
-      },
-      [this](Call* call) {
-        grpc::Status fault = check_.CheckNewcomer(ReadPeerCaller(call->context()));
-        // A node asks this before it joins, and every version since 0.5.0 sets that field.
-        if (fault.ok() && !call->request().accepts_no_data()) {
-          fault = {grpc::StatusCode::FAILED_PRECONDITION,
-                   std::string("the caller runs 0.4.0 or older. ") + datadir::kHowToUpgrade};
-        }
-        if (fault.ok() && !handlers_.standing) {
-          fault = {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
-        }
-        peer::v1::StandingResponse response;
-        if (fault.ok()) response = handlers_.standing(call->request());
-        call->FinishAs(fault, response);
-      });
+void PeerService::ServeStanding(
+    UnaryCall<peer::v1::StandingRequest, peer::v1::StandingResponse>* call) {
+  grpc::Status fault = check_.CheckNewcomer(ReadPeerCaller(call->context()));
+  // A node asks this before it joins, and every version since 0.5.0 sets that field.
+  if (fault.ok() && !call->request().accepts_no_data()) {
+    fault = {grpc::StatusCode::FAILED_PRECONDITION,
+             std::string("the caller runs 0.4.0 or older. ") + datadir::kHowToUpgrade};
+  }
+  if (fault.ok() && !handlers_.standing) {
+    fault = {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
+  }
+  peer::v1::StandingResponse response;
+  if (fault.ok()) response = handlers_.standing(call->request());
+  call->FinishAs(fault, response);
 }
 
-void PeerService::AcceptFirstStart() {
-  using Call = UnaryCall<peer::v1::FirstStartRequest, peer::v1::FirstStartResponse>;
-  Call::Start(
-      loop_.open(),
-      [this](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestFirstStart(context, request, writer, loop_.queue(), loop_.queue(), tag);
-      },
-      [this](Call* call) {
-        const PeerCaller caller = ReadPeerCaller(call->context());
-        grpc::Status fault = check_.Check(caller);
-        if (fault.ok() && !handlers_.first_start) {
-          fault = {grpc::StatusCode::UNIMPLEMENTED, "this node does not answer first starts"};
-        }
-        wal::FirstStartAnswer answer;
-        if (fault.ok()) {
-          answer = handlers_.first_start(caller.from);
-        } else if (handlers_.first_start && check_.CheckSender(caller).ok()) {
-          // The member that is meant may have been replaced by this one. Then the cluster has
-          // started long ago, which nobody else may be left to tell. Any other answer must come
-          // from the member itself.
-          answer = handlers_.first_start(caller.from);
-          if (answer.started && answer.asker_directory == 0) fault = grpc::Status::OK;
-        }
-        peer::v1::FirstStartResponse response;
-        if (fault.ok() && answer.restore) {
-          response.set_restoring_directory(answer.directory);
-          response.set_restored_history(answer.restore->history);
-          response.set_restore_note(answer.restore->note);
-        } else if (fault.ok()) {
-          response.set_directory(answer.directory);
-          response.set_started(answer.started);
-          response.set_asker_directory(answer.asker_directory);
-          response.set_etcd_origin(handlers_.etcd_origin);
-        }
-        call->FinishAs(fault, response);
-      });
+void PeerService::ServeFirstStart(
+    UnaryCall<peer::v1::FirstStartRequest, peer::v1::FirstStartResponse>* call) {
+  const PeerCaller caller = ReadPeerCaller(call->context());
+  grpc::Status fault = check_.Check(caller);
+  if (fault.ok() && !handlers_.first_start) {
+    fault = {grpc::StatusCode::UNIMPLEMENTED, "this node does not answer first starts"};
+  }
+  wal::FirstStartAnswer answer;
+  if (fault.ok()) {
+    answer = handlers_.first_start(caller.from);
+  } else if (handlers_.first_start && check_.CheckSender(caller).ok()) {
+    // The member that is meant may have been replaced by this one. Then the cluster has
+    // started long ago, which nobody else may be left to tell. Any other answer must come
+    // from the member itself.
+    answer = handlers_.first_start(caller.from);
+    if (answer.started && answer.asker_directory == 0) fault = grpc::Status::OK;
+  }
+  peer::v1::FirstStartResponse response;
+  if (fault.ok() && answer.restore) {
+    response.set_restoring_directory(answer.directory);
+    response.set_restored_history(answer.restore->history);
+    response.set_restore_note(answer.restore->note);
+  } else if (fault.ok()) {
+    response.set_directory(answer.directory);
+    response.set_started(answer.started);
+    response.set_asker_directory(answer.asker_directory);
+    response.set_etcd_origin(handlers_.etcd_origin);
+  }
+  call->FinishAs(fault, response);
 }
 
-void PeerService::AcceptTokenUses() {
-  using Call = UnaryCall<peer::v1::TokenUsesRequest, peer::v1::TokenUsesResponse>;
-  Call::Start(
-      loop_.open(),
-      [this](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestTokenUses(context, request, writer, loop_.queue(), loop_.queue(), tag);
-      },
-      [this](Call* call) {
-        grpc::Status fault = check_.Check(ReadPeerCaller(call->context()));
-        if (fault.ok() && !handlers_.token_uses) {
-          fault = {grpc::StatusCode::UNIMPLEMENTED, "this node does not track tokens"};
-        }
-        peer::v1::TokenUsesResponse response;
-        if (fault.ok()) response.set_uses(handlers_.token_uses());
-        call->FinishAs(fault, response);
-      });
+void PeerService::ServeTokenUses(
+    UnaryCall<peer::v1::TokenUsesRequest, peer::v1::TokenUsesResponse>* call) {
+  grpc::Status fault = check_.Check(ReadPeerCaller(call->context()));
+  if (fault.ok() && !handlers_.token_uses) {
+    fault = {grpc::StatusCode::UNIMPLEMENTED, "this node does not track tokens"};
+  }
+  peer::v1::TokenUsesResponse response;
+  if (fault.ok()) response.set_uses(handlers_.token_uses());
+  call->FinishAs(fault, response);
 }
 
-void PeerService::AcceptRelay() {
-  using Call = UnaryCall<peer::v1::RelayRequest, peer::v1::RelayResponse>;
-  Call::Start(
-      loop_.open(),
-      [this](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestRelay(context, request, writer, loop_.queue(), loop_.queue(), tag);
-      },
-      [this](Call* call) {
-        const PeerCaller caller = ReadPeerCaller(call->context());
-        // UNIMPLEMENTED would send a caller of 0.5.0 to the client URL.
-        const grpc::Status fault = handlers_.relay
-                                       ? check_.Check(caller)
-                                       : grpc::Status(grpc::StatusCode::FAILED_PRECONDITION,
-                                                      "this member has not started yet");
-        if (!fault.ok()) return call->FinishAs(fault, {});
-        handlers_.relay(call->request(), AddressOf(caller), [call](const auto& response) {
-          call->FinishAs(grpc::Status::OK, response);
-        });
-      });
+void PeerService::ServeRelay(UnaryCall<peer::v1::RelayRequest, peer::v1::RelayResponse>* call) {
+  const PeerCaller caller = ReadPeerCaller(call->context());
+  // UNIMPLEMENTED would send a caller of 0.5.0 to the client URL.
+  const grpc::Status fault = handlers_.relay ? check_.Check(caller)
+                                             : grpc::Status(grpc::StatusCode::FAILED_PRECONDITION,
+                                                            "this member has not started yet");
+  if (!fault.ok()) return call->FinishAs(fault, {});
+  handlers_.relay(call->request(), AddressOf(caller),
+                  [call](const auto& response) { call->FinishAs(grpc::Status::OK, response); });
 }
 
-void PeerService::AcceptHashKv() {
-  using Call = UnaryCall<peer::v1::HashKvRequest, peer::v1::HashKvResponse>;
-  Call::Start(
-      loop_.open(),
-      [this](auto* context, auto* request, auto* writer, void* tag) {
-        service_.RequestHashKv(context, request, writer, loop_.queue(), loop_.queue(), tag);
-      },
-      [this](Call* call) {
-        const PeerCaller caller = ReadPeerCaller(call->context());
-        grpc::Status fault = check_.Check(caller);
-        if (fault.ok() && !handlers_.hash_kv) {
-          fault = {grpc::StatusCode::UNIMPLEMENTED, "this node does not hash its state"};
-        }
-        if (!fault.ok()) {
-          call->FinishAs(fault, {});
-          return;
-        }
-        handlers_.hash_kv(call->request().revision(),
-                          [call](Status status, const HashKvAnswer& answer) {
-                            if (status.code() == Code::kOutOfRange) status = Status::Ok();
-                            peer::v1::HashKvResponse response;
-                            response.set_hash(answer.hash);
-                            response.set_revision(answer.revision);
-                            response.set_compact_revision(answer.compact_revision);
-                            response.set_applied_index(answer.applied.value());
-                            response.set_current_revision(answer.current_revision);
-                            response.set_leases_hash(answer.leases_hash);
-                            response.set_leases_index(answer.leases_index.value());
-                            call->FinishAs(ToGrpc(status), response);
-                          });
-      });
+void PeerService::ServeHashKv(UnaryCall<peer::v1::HashKvRequest, peer::v1::HashKvResponse>* call) {
+  const PeerCaller caller = ReadPeerCaller(call->context());
+  grpc::Status fault = check_.Check(caller);
+  if (fault.ok() && !handlers_.hash_kv) {
+    fault = {grpc::StatusCode::UNIMPLEMENTED, "this node does not hash its state"};
+  }
+  if (!fault.ok()) {
+    call->FinishAs(fault, {});
+    return;
+  }
+  handlers_.hash_kv(call->request().revision(), [call](Status status, const HashKvAnswer& answer) {
+    if (status.code() == Code::kOutOfRange) status = Status::Ok();
+    peer::v1::HashKvResponse response;
+    response.set_hash(answer.hash);
+    response.set_revision(answer.revision);
+    response.set_compact_revision(answer.compact_revision);
+    response.set_applied_index(answer.applied.value());
+    response.set_current_revision(answer.current_revision);
+    response.set_leases_hash(answer.leases_hash);
+    response.set_leases_index(answer.leases_index.value());
+    call->FinishAs(ToGrpc(status), response);
+  });
 }
 
 }  // namespace raftkv::server

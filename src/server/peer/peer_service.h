@@ -20,6 +20,7 @@
 #include "server/net/connection_acceptor.h"
 #include "server/net/grpc_loop.h"
 #include "server/net/peer_cluster.h"
+#include "server/net/unary_call.h"
 #include "server/peer/caller_check.h"
 #include "server/peer/member_list.h"
 #include "server/peer/peer_hash.h"
@@ -122,13 +123,16 @@ class PeerService {
 
   void AcceptStream();
   void AcceptSnapshot();
-  void AcceptMembers();
-  void AcceptHeal();
-  void AcceptStanding();
-  void AcceptFirstStart();
-  void AcceptHashKv();
-  void AcceptTokenUses();
-  void AcceptRelay();
+  // Serves every call of a unary method. `request` is the service's function that asks for one.
+  template <typename Call>
+  void Accept(auto request, void (PeerService::*serve)(Call*));
+  void ServeMembers(UnaryCall<peer::v1::MembersRequest, peer::v1::MembersResponse>* call);
+  void ServeHeal(UnaryCall<peer::v1::HealRequest, peer::v1::HealResponse>* call);
+  void ServeStanding(UnaryCall<peer::v1::StandingRequest, peer::v1::StandingResponse>* call);
+  void ServeFirstStart(UnaryCall<peer::v1::FirstStartRequest, peer::v1::FirstStartResponse>* call);
+  void ServeHashKv(UnaryCall<peer::v1::HashKvRequest, peer::v1::HashKvResponse>* call);
+  void ServeTokenUses(UnaryCall<peer::v1::TokenUsesRequest, peer::v1::TokenUsesResponse>* call);
+  void ServeRelay(UnaryCall<peer::v1::RelayRequest, peer::v1::RelayResponse>* call);
 
   // Accepts or refuses a new stream. Call Forget when an accepted stream has ended.
   grpc::Status Admit(const PeerCaller& caller, const std::shared_ptr<OpenStream>& stream);
