@@ -66,22 +66,6 @@ def thread_times(pid: int) -> dict[str, float]:
     return times
 
 
-def directory_bytes(node):
-    """(all files, WAL files) of a node's directory. A file that just went counts nothing."""
-    total = wal = 0
-    for path in node.data_dir.rglob("*"):
-        try:
-            info = path.lstat()
-        except FileNotFoundError:
-            continue
-        if not path.is_file():
-            continue
-        total += info.st_size
-        if path.suffix == ".log":
-            wal += info.st_size
-    return total, wal
-
-
 def metrics(node):
     """All series of /metrics by their name with labels."""
     status, body = node.http_get("/metrics", timeout_s=30)
@@ -104,11 +88,6 @@ def settle(node):
     def calm():
         return not any(v for name, v in metrics(node).items() if "pending_compaction" in name)
     wait_until(calm, "compaction is done", timeout_s=600, poll_s=0.5)
-
-
-def log_span(node):
-    values = metrics(node)
-    return int(values["raftkv_raft_last_index"] - values["raftkv_raft_first_index"] + 1)
 
 
 def fields(line):

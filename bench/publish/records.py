@@ -1,7 +1,7 @@
 """Runs a part and keeps its results, together with what they were measured on.
 
-A record has the "origin" (programs, etcd and machine), the "commit", the part's "flags", and either the "data" that
-it has written as JSON or the "table" that it has printed.
+A record has the "origin" (programs, etcd and machine), the "commit", the part's "flags" and "exit_code", and either
+the "data" that it has written as JSON or the "table" that it has printed.
 """
 
 import contextlib
@@ -117,4 +117,5 @@ def measure(part: Part, flags: Flags, programs: pathlib.Path, etcd: str, log: pa
     if code != 0 and not (code == 1 and data and part.has_finished(data)):
         raise Failure(f"bench/{part.script} has exited with {code}; see {log}")
     return {"date": datetime.date.today().isoformat(), "seconds": round(time.monotonic() - begin), "sync_us": sync_us,
-            "flags": flags, "data": data, "table": [] if data else cells_of(log.read_text().splitlines())}
+            "exit_code": code, "flags": flags, "data": data,
+            "table": [] if data else cells_of(log.read_text().splitlines())}

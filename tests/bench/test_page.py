@@ -1,8 +1,10 @@
 """How bench/page turns kept results into the page. The results are made up; nothing is measured."""
 
+import dataclasses
 import json
 import pathlib
 import re
+import runpy
 import shutil
 import sys
 from xml.etree import ElementTree
@@ -139,3 +141,26 @@ def test_parts_of_different_origins_are_refused(kept, field):
     (kept / "growth.json").write_text(json.dumps(record))
     with pytest.raises(records.Failure, match=f"growth differ in: {field}"):
         records.load(kept)
+
+
+@pytest.mark.parametrize("code", [0, 1])
+def test_a_part_that_fails_after_writing_its_results_fails_the_run(kept, monkeypatch, code):
+    commands = []
+
+    def run_part(command, *_):
+        commands.append(command)
+        pathlib.Path(command[command.index("--json") + 1]).write_text(json.dumps(DATA["one-node"]))
+        return code
+
+    (kept / "one-node.json").unlink()
+    monkeypatch.setitem(PARTS, "one-node", dataclasses.replace(PARTS["one-node"], has_finished=lambda _: True))
+    monkeypatch.setattr(records, "_run", run_part)
+    monkeypatch.setattr(records, "origin", lambda *_: ORIGIN)
+    monkeypatch.setattr(records.systems, "fdatasync_us", lambda _: [100, 200])
+    monkeypatch.setattr(shutil, "which", lambda program: program)
+    monkeypatch.setattr("signal.signal", lambda *_: None)
+    monkeypatch.setattr(sys, "argv", ["page", f"--results={kept}", f"--out={kept}"])
+    main = runpy.run_path(str(REPO / "bench/page"))["main"]
+    assert [main(), main()] == [code, code]
+    assert len(commands) == 1 + code, "only a part that has failed is measured again"
+    assert "| put_1 |" in (kept / render.PAGE).read_text()
