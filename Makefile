@@ -68,12 +68,7 @@ help: ## This list
 	  /^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' Makefile
 
 ##@ Developing. The tiers of tests, make test too, take [ONLY=tests/FOLDER-OR-FILE]
-.PHONY: check test-loops lint format tidy
-
-check: ## Build, and run the quick tests: most unit tests and a few with real clusters
-	@scripts/install-deps --test
-	@scripts/build release main_tier
-	@scripts/test release -LE '^(tier_perf|tier_ecosystem|slow)$$'
+.PHONY: lint format tidy
 
 # Tiers that are named together run as one, so that builds overlap with tests that wait, and one count ends them.
 TIERS := test test-e2e test-sanitizers test-ecosystem test-perf test-all
@@ -87,9 +82,6 @@ $(TIERS): tiers
 	@:
 tiers:
 	@scripts/test-tiers $(if $(ONLY),--only '$(ONLY)') $(filter $(TIERS),$(MAKECMDGOALS))
-
-test-loops: ## make test and test-e2e, with four event loops for clients in the journeys too [ONLY=...]
-	@RAFTKV_PROCESSORS=8 $(MAKE) --no-print-directory test test-e2e
 
 lint: ## Run the linters on the files added after commit 6c7ff7c: make lint [FILES=paths]
 	@scripts/install-deps --lint
@@ -170,25 +162,18 @@ test-upgrades: build ## Compile every release, and upgrade a cluster from each (
 	@RAFTKV_ALL_RELEASES=1 scripts/test release -R 'e2e_upgrade|e2e_old_clusters|e2e_histories'
 
 asan: ## Build and test with AddressSanitizer and UndefinedBehaviorSanitizer
-	@scripts/install-deps --e2e --ecosystem --sanitizers
-	@scripts/build asan
-	@scripts/test asan
-
 tsan: ## Build and test with ThreadSanitizer
+asan tsan:
 	@scripts/install-deps --e2e --ecosystem --sanitizers
-	@scripts/build tsan
-	@scripts/test tsan
+	@scripts/build $@
+	@scripts/test $@
 
 ##@ Tests on other platforms, and with other software
-.PHONY: test-distros test-debian13 test-dist test-conda test-arm64 test-packaging test-docker test-helm test-kubernetes test-etcd
+.PHONY: test-distros test-dist test-conda test-arm64 test-packaging test-docker test-helm test-kubernetes test-etcd
 
-test-distros: ## As root: try make run, make test and the packages on a fresh Debian 12 and 13 (hours)
+test-distros: ## As root: try make run, make test and the packages on a fresh Debian 12 and 13 (hours) [RELEASES=trixie] [PARTS=run,test]
 	@scripts/install-deps --distros
-	@tests/distros/run
-
-test-debian13: ## As root: try only make run and make test, on a fresh Debian 13
-	@scripts/install-deps --distros
-	@RAFTKV_RELEASES=trixie tests/distros/run run test
+	@$(if $(RELEASES),RAFTKV_RELEASES='$(RELEASES)') tests/distros/run $$(tr , ' ' <<<'$(PARTS)')
 
 test-dist: dist ## Use the archive of make dist in a root that has only glibc 2.34 and a shell; needs bubblewrap
 	@scripts/conda-env --shell

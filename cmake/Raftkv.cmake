@@ -116,7 +116,7 @@ endfunction()
 # raftkv_test(name SOURCES a.cc ... [DEPENDS other ...] [TIMEOUT seconds]): a GoogleTest program, with
 # its name as the label of its tests. Its files are compiled as one, so their private names must differ.
 # Each program costs 6 s to compile in each build, so add a file to an existing one where you can.
-# A TIMEOUT marks a slow program: its tests start first, one by one, and are left out of `make check`.
+# A TIMEOUT marks a slow program: its tests start first, one by one.
 # Its tests are in `make test`, except those that match the GoogleTest patterns after E2E or PERF.
 function(raftkv_test name)
   cmake_parse_arguments(ARG "" "TIMEOUT" "SOURCES;DEPENDS;E2E;PERF" ${ARGN})
@@ -155,7 +155,7 @@ function(raftkv_add_cases program tier patterns timeout)
   elseif(NOT RAFTKV_SANITIZE AND tier STREQUAL main)
     list(TRANSFORM labels PREPEND "LABELS;")
     gtest_discover_tests(${program} TEST_FILTER "*${filter}" NO_PRETTY_VALUES
-      PROPERTIES TIMEOUT ${timeout} PROCESSORS ${RAFTKV_BUSY_TEST} ${labels} LABELS slow COST ${timeout}
+      PROPERTIES TIMEOUT ${timeout} PROCESSORS ${RAFTKV_BUSY_TEST} ${labels} COST ${timeout}
       DISCOVERY_TIMEOUT 60)
     return()
   endif()

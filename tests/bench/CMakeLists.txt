@@ -14,7 +14,7 @@ if(NOT RAFTKV_SANITIZE)
     COMMAND ${CMAKE_SOURCE_DIR}/bench/counts --build ${CMAKE_BINARY_DIR} --only steady)
   add_test(NAME bench_counts_perf
     COMMAND ${CMAKE_SOURCE_DIR}/bench/counts --build ${CMAKE_BINARY_DIR} --only load-dependent)
-  set_tests_properties(bench_counts bench_counts_perf PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77 LABELS slow COST 300
+  set_tests_properties(bench_counts bench_counts_perf PROPERTIES TIMEOUT 900 SKIP_RETURN_CODE 77 COST 300
     PROCESSORS ${RAFTKV_BUSY_TEST})
   raftkv_tier(e2e bench_counts)
   raftkv_tier(perf bench_counts_perf)

@@ -1,6 +1,5 @@
 # End-to-end tests: real processes on loopback, in Python (Debian's: it has etcd3 and grpc). Every test_*.py below
 # this folder is found without being listed. Its tests are in the tier e2e, unless a marker says otherwise (pytest.ini).
-set(quick auth_clients clients gateway history ports replay)  # also in `make check`
 # These keep a processor busy. The others mostly wait, so more of them can run at once.
 set(busy bench browser compare crash damaged_tables disk_doctor disk_space dump dump_listing large_values limits
     changed_limit costly_requests large_responses large_writes largest_requests lasting_memory long_wal memory_mix
@@ -32,9 +31,6 @@ function(raftkv_e2e_part test file suite tier selection)
   set_tests_properties(${test} PROPERTIES ENVIRONMENT "${environment}" COST 150)
   if(suite IN_LIST long)
     set_tests_properties(${test} PROPERTIES COST 500)
-  endif()
-  if(NOT suite IN_LIST quick)
-    set_property(TEST ${test} APPEND PROPERTY LABELS slow)
   endif()
   if(suite IN_LIST busy OR RAFTKV_SANITIZE)
     set_tests_properties(${test} PROPERTIES PROCESSORS ${RAFTKV_BUSY_TEST})

@@ -23,7 +23,6 @@ set_tests_properties(Unit.Skips PROPERTIES SKIP_REGULAR_EXPRESSION "\\[  SKIPPED
 add_test(NAME counts COMMAND sh -c "echo no valgrind; exit 77")
 set_tests_properties(counts PROPERTIES SKIP_RETURN_CODE 77)
 raftkv_pytest(e2e_small test_small.py 60)
-set_property(TEST e2e_small APPEND PROPERTY LABELS slow)
 raftkv_tier(e2e e2e_small)
 add_test(NAME bound COMMAND true)
 raftkv_tier(perf bound)
@@ -123,10 +122,3 @@ def test_ci_fails_if_lint_does(project):
     append(project / "scripts/lint", "echo a finding; false")
     passed, lines = run(project, ".ci/run")
     assert not passed and "a finding" in lines
-
-
-def test_make_check_leaves_out_slow_tests_and_counts_only_its_own_run(project):
-    append(project / "CMakeLists.txt", "set_tests_properties(counts PROPERTIES LABELS slow)")
-    for _ in range(2):
-        passed, lines = run(project, "make", "check")
-        assert (passed, lines[-1]) == (True, "1 passed, 0 failed, 1 skipped")

@@ -11,7 +11,7 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MAKEFILE = (ROOT / "Makefile").read_text()
 TARGETS = ["test-perf", "test-fast", "test-mutations", "sim", "fuzz", "test-power", "soak", "test-upgrades",
-           "test-debian13", "test-arm64", "test-dist", "test-kubernetes", "test-helm", "test-docker", "test-etcd"]
+           "test-distros", "test-arm64", "test-dist", "test-kubernetes", "test-helm", "test-docker", "test-etcd"]
 
 
 class Project:

@@ -32,5 +32,5 @@ if(NOT RAFTKV_SANITIZE)
   add_dependencies(main_tier store_model_test)
   add_test(NAME store_model_test.few_seeds COMMAND store_model_test)
   set_tests_properties(store_model_test.few_seeds PROPERTIES ENVIRONMENT RAFTKV_SEEDS=2 TIMEOUT 600 COST 100
-    PROCESSORS ${RAFTKV_BUSY_TEST} LABELS "store_model_test;slow")
+    PROCESSORS ${RAFTKV_BUSY_TEST} LABELS store_model_test)
 endif()
