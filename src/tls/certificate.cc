@@ -9,8 +9,8 @@
 #include <algorithm>
 #include <ctime>
 
+#include "common/text.h"
 #include "tls/chain.h"
-#include "tls/lenient.h"
 #include "tls/pem.h"
 
 namespace raftkv::tls {
@@ -67,7 +67,6 @@ StatusOr<KeyPtr> ParseKey(const std::string& pem) {
 bool IsValidFor(const X509* certificate, const std::string& host) {
   constexpr int kNoAddress = -2;
   X509* const leaf = const_cast<X509*>(certificate);  // NOLINT: OpenSSL's functions only read it
-  if (HasIrregularNameFor(leaf, host)) return true;
   if (const int found = X509_check_ip_asc(leaf, host.c_str(), 0); found != kNoAddress) {
     return found == 1;
   }
@@ -134,6 +133,18 @@ std::vector<std::string> Hosts(const X509* certificate) {
     }
   }
   return out;
+}
+
+std::string HostsText(const X509* certificate) {
+  std::vector<std::string> hosts = Hosts(certificate);
+  for (std::string& host : hosts) {
+    if (!IsValidFor(certificate, host)) {
+      host += " (as a DNS name, which matches no address; reissue it with IP:" + host + ")";
+    } else if (host.contains('*') && !host.starts_with("*.")) {
+      host += " (a partial wildcard, which matches no host; reissue it with whole names)";
+    }
+  }
+  return hosts.empty() ? "no host" : Join(hosts, ", ");
 }
 
 bool IsForServers(const X509* certificate) {

@@ -46,6 +46,9 @@ std::string IssuerText(const X509* certificate);
 // order.
 std::vector<std::string> Hosts(const X509* certificate);
 
+// Lists them for an error message, and says of each that can never match why.
+std::string HostsText(const X509* certificate);
+
 // Returns the subject's common name, or "" if it has none. Of several, the last one counts, as in
 // etcd: it is the most specific, such as alice in /DC=example/CN=Users/CN=alice.
 std::string CommonName(const X509* certificate);

@@ -10,7 +10,6 @@
 
 #include "common/log.h"
 #include "common/text.h"
-#include "tls/lenient.h"
 #include "tls/pem.h"
 
 namespace raftkv::tls {
@@ -148,7 +147,6 @@ Status CertificateFiles::LoadIdentity(Certificates* certificates) const {
     const SslContextPtr context(SSL_CTX_new(TLS_method()), SSL_CTX_free);
     const Status usable = UseIdentity(*chain, key->get(), context.get());
     if (!usable.ok()) return InFile(cert_file_, usable);
-    if (side_ == Side::kServer) WarnOfIrregularNames(chain->front().get(), cert_file_);
   }
   if (!config_.ca_file.empty()) {
     RAFTKV_ASSIGN_OR_RETURN(const std::string text, ReadPemFile(config_.ca_file));
@@ -156,9 +154,6 @@ Status CertificateFiles::LoadIdentity(Certificates* certificates) const {
     if (!authorities.ok()) return InFile(config_.ca_file, authorities.status());
     RAFTKV_ASSIGN_OR_RETURN(loaded.ca_pem, ToPem(*authorities));
     if (loaded.ca_pem != certificates->ca_pem) loaded.authorities = TrustOnly(*authorities);
-    for (const X509Ptr& authority : *authorities) {
-      if (side_ == Side::kServer) WarnOfIrregularRoot(authority.get(), config_.ca_file);
-    }
   }
   *certificates = std::move(loaded);
   return Status::Ok();
@@ -250,9 +245,8 @@ Status CertificateFiles::CheckNames(const X509* leaf, const std::string& server)
   if (side_ == Side::kClient) {
     const std::string& name = config_.server_name.empty() ? server : config_.server_name;
     if (IsValidFor(leaf, name)) return Status::Ok();
-    const std::string hosts = Join(Hosts(leaf), ", ");
-    return {Code::kFailedPrecondition, "its certificate is not valid for " + name + ", but for " +
-                                           (hosts.empty() ? "no host" : hosts)};
+    return {Code::kFailedPrecondition,
+            "its certificate is not valid for " + name + ", but for " + HostsText(leaf)};
   }
   const auto& names = config_.allowed_common_names;
   const auto& hosts = config_.allowed_hostnames;

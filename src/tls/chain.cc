@@ -10,7 +10,6 @@
 
 #include "common/files/system_cas.h"
 #include "common/text.h"
-#include "tls/lenient.h"
 
 namespace raftkv::tls {
 namespace {
@@ -51,13 +50,7 @@ Status CheckAlone(X509* certificate, Usage usage) {
 
 // Checks that `issuer` may sign the last of `below`, and through it the others.
 Status CheckAuthority(X509* issuer, const std::vector<X509*>& below, bool is_trusted) {
-  const uint32_t flags = X509_get_extension_flags(issuer);
-  // Version 1 has no extensions that could say so.
-  const bool is_authority = (flags & EXFLAG_CA) != 0 ||
-                            (is_trusted && ((flags & EXFLAG_V1) != 0 || IsIrregularRoot(issuer)));
-  if (!is_authority || (X509_get_key_usage(issuer) & KU_KEY_CERT_SIGN) == 0) {
-    return Fault(issuer, "is not that of an authority, so it can't sign others");
-  }
+  if (!IsAuthority(issuer, is_trusted)) return Fault(issuer, kIsNoAuthority);
   if (const auto length_max = X509_get_pathlen(issuer);
       length_max >= 0 && std::ssize(below) - 1 > length_max) {
     return Fault(issuer, "allows fewer authorities below it (path length)");
@@ -204,6 +197,13 @@ StatusOr<std::vector<X509Ptr>> FindChain(std::span<X509* const> shown, const Tru
   StatusOr<std::vector<X509Ptr>> chain = ChainSearch(shown, trusted.get(), usage).Run();
   ERR_pop_to_mark();
   return chain;
+}
+
+bool IsAuthority(X509* certificate, bool is_trusted) {
+  const uint32_t flags = X509_get_extension_flags(certificate);
+  // Version 1 has no extensions that could say so.
+  const bool is_marked = (flags & EXFLAG_CA) != 0 || (is_trusted && (flags & EXFLAG_V1) != 0);
+  return is_marked && (X509_get_key_usage(certificate) & KU_KEY_CERT_SIGN) != 0;
 }
 
 bool Allows(const X509* certificate, Usage usage) {

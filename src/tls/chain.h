@@ -34,6 +34,12 @@ enum class Usage { kServer, kClient };
 StatusOr<std::vector<X509Ptr>> FindChain(std::span<X509* const> shown, const TrustStore& trusted,
                                          Usage usage);
 
+// Returns whether the certificate may sign others. If not, kIsNoAuthority says so after its name.
+bool IsAuthority(X509* certificate, bool is_trusted);
+inline constexpr char kIsNoAuthority[] =
+    "is not that of an authority, so it can't sign others; an authority's needs basicConstraints "
+    "with CA:TRUE, and keyCertSign if it has a key usage";
+
 // Returns whether the certificate's extended key usage allows `usage`.
 bool Allows(const X509* certificate, Usage usage);
 

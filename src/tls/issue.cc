@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "tls/chain.h"
 #include "tls/pem.h"
 
 namespace raftkv::tls {
@@ -250,8 +251,8 @@ StatusOr<Authority> Authority::Load(const PemPair& pair) {
     LastOpensslError();
     return InvalidArgument("the key belongs to another certificate");
   }
-  if (X509_check_ca(certificates.front().get()) == 0) {
-    return InvalidArgument("the certificate is not that of an authority: it can't sign others");
+  if (!IsAuthority(certificates.front().get(), /*is_trusted=*/true)) {
+    return InvalidArgument(std::string("the certificate ") + kIsNoAuthority);
   }
   return Authority(std::move(certificates.front()), std::move(key));
 }

@@ -197,8 +197,9 @@ grpc::Status CallerCheck::CheckCertificate(const PeerCaller& caller,
       "the certificate of '{}' is not valid for the host in the peer URL {}, which this "
       "node knows of member {:x}; give that member a certificate for it (while its URL "
       "changes, for the old host and the new one), or correct the URL with raftkvctl "
-      "member update",
-      tls::CommonName(certificate), urls.front(), caller.from.value()));
+      "member update. It is for {}",
+      tls::CommonName(certificate), urls.front(), caller.from.value(),
+      tls::HostsText(certificate)));
 }
 
 grpc::Status CallerCheck::FindFault(const PeerCaller& caller) const {

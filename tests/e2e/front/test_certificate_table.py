@@ -58,6 +58,7 @@ def make_table():
     old_serial = x509.AuthorityKeyIdentifier(None, [x509.DirectoryName(root.certificate.subject)], 1)
     unknown = x509.UnrecognizedExtension(x509.ObjectIdentifier("1.3.6.1.4.1.99999.1"), b"\x05\0")
     bare = pki.make("bare", root, extensions=[key_usage("key_cert_sign")])
+    bare_root = pki.make("bare root", extensions=[key_usage("key_cert_sign")])
     both = {
         "signed by a root": ([leaf(root)], True),
         "only the issuing CA is trusted": ([leaf(issuing)], True),
@@ -78,6 +79,7 @@ def make_table():
         "signed by a trusted certificate that is no CA": ([leaf(pinned)], False),
         "self-signed": ([stranger], False),
         "an intermediate without basicConstraints": ([leaf(bare), bare], False),
+        "a root without basicConstraints": ([leaf(bare_root)], False),
         "signed by a leaf": ([leaf(no_ca), no_ca], False),
         "signed by a CA that may not sign": ([leaf(no_signer), no_signer], False),
         "beyond the path length": ([leaf(too_deep), too_deep], False),
@@ -100,8 +102,9 @@ def make_table():
         "for clients only": ([leaf(root, usages=[CLIENT])], True, False),
         "of a CA for servers only": ([leaf(for_servers, usages=[SERVER, CLIENT]), for_servers], False, True),
         "the host only as common name": ([leaf(root, "127.0.0.1", hosts=())], True, False),
+        "the address as a DNS name": ([leaf(root, hosts=(x509.DNSName("127.0.0.1"),))], True, False),
     }
-    return [expired_before, root, issuing, *twins, renewed, expired, pinned, short, with_rsa], table, root
+    return [expired_before, root, issuing, *twins, renewed, expired, pinned, short, with_rsa, bare_root], table, root
 
 
 @pytest.fixture(scope="module")
@@ -217,7 +220,8 @@ def test_each_refusal_is_logged_once_with_reason_address_and_subject(make_cluste
     node.serve_https(types.SimpleNamespace(cert=cert, key=key), trusted_ca_file=setups.ca_file)
     node.start().wait_ready()
     forger = pki.save(setups.directory, "forger", leaf(None, "x\nforged line\x1b[2J"))
-    shown = {"has expired": setups.files["expired"], "lacks clientAuth": setups.files["for servers only"],
+    shown = {"needs basicConstraints": setups.files["a root without basicConstraints"],
+             "has expired": setups.files["expired"], "lacks clientAuth": setups.files["for servers only"],
              "unknown authority, 'CN=sibling'": setups.files["another CA of the same root"],
              "did not return a certificate": None, "forged line": forger}
     for files in [*shown.values()] * 5:
@@ -281,30 +285,16 @@ def test_members_may_call_with_a_certificate_for_clients_only(make_cluster, tmp_
     cluster.start().follower().client.put(b"k", b"v")
 
 
-def test_a_member_says_why_it_refuses_another_ones_certificate(make_cluster, tmp_path):
+@pytest.mark.parametrize("host, own_host, why", [
+    ("127.0.0.1", "elsewhere.example", "not valid for 127.0.0.1, but for elsewhere.example"),
+    ("127.0.0.1", x509.DNSName("127.0.0.1"), "as a DNS name, which matches no address; reissue it with IP:127.0.0.1"),
+    ("localhost", "local*", "a partial wildcard, which matches no host")], ids=("other", "address", "wildcard"))
+def test_a_member_says_why_it_refuses_another_ones_certificate(make_cluster, tmp_path, host, own_host, why):
     root = authority("root")
-    cert, key = pki.save(tmp_path, "peer", leaf(root, hosts=("elsewhere.example",)))
+    cert, key = pki.save(tmp_path, "peer", leaf(root, hosts=(own_host,)))
     cluster = make_cluster(2, peer_cert_file=cert, peer_key_file=key,
                            peer_trusted_ca_file=pki.save(tmp_path, "ca", root)[0])
-    cluster.extra_flags["initial-cluster"] = ",".join(f"{n}=https://127.0.0.1:{n.peer_port}" for n in cluster.nodes)
+    cluster.extra_flags["initial-cluster"] = ",".join(f"{n}=https://{host}:{n.peer_port}" for n in cluster.nodes)
     for node in cluster.nodes:
         node.start()
-    wait_until(lambda: any("not valid for 127.0.0.1, but for elsewhere.example" in node.log_text()
-                           for node in cluster.nodes), "a member says what is wrong", 25)
-
-
-@pytest.mark.parametrize("flaw", ["as a DNS name", "lacks basicConstraints"])
-def test_certificates_that_only_openssl_accepts_work_with_a_warning(make_cluster, tmp_path, flaw):
-    if flaw == "as a DNS name":
-        root, host = authority("root"), x509.DNSName("127.0.0.1")
-    else:
-        root, host = pki.make("root", extensions=[key_usage("key_cert_sign")]), "127.0.0.1"
-    cert, key = pki.save(tmp_path, "peer", leaf(root, hosts=(host,)))
-    cluster = make_cluster(2, peer_cert_file=cert, peer_key_file=key,
-                           peer_trusted_ca_file=pki.save(tmp_path, "ca", root)[0])
-    cluster.extra_flags["initial-cluster"] = ",".join(f"{n}=https://127.0.0.1:{n.peer_port}" for n in cluster.nodes)
-    for node in cluster.nodes:
-        url = f"https://127.0.0.1:{node.peer_port}"
-        node.own_flags.update({"listen-peer-urls": url, "initial-advertise-peer-urls": url})
-    cluster.start().follower().client.put(b"k", b"v")
-    cluster.nodes[0].wait_for_log(flaw)
+    wait_until(lambda: any(why in node.log_text() for node in cluster.nodes), "a member says what is wrong", 25)
