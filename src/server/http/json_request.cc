@@ -2,7 +2,6 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
-#include <fmt/core.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/util/json_util.h>
 #include <google/protobuf/util/type_resolver_util.h>
@@ -48,7 +47,6 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
   explicit JsonRequestChecker(const Descriptor* type) : type_(type) {}
 
   const Status& status() const { return status_; }
-  bool has_syntax_error() const { return has_syntax_error_; }
   // Returns whether protobuf would skip a name because of its letter case or underscores.
   bool needs_respelling() const { return needs_respelling_; }
   size_t values() const { return values_; }
@@ -125,9 +123,10 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
 
   bool parse_error(size_t position, const std::string& /*token*/,
                    const nlohmann::json::exception& /*error*/) override {
-    has_syntax_error_ = true;
     status_ = InvalidArgument("raftkv: the request is not valid JSON, at byte " +
-                              std::to_string(position));
+                              std::to_string(position) +
+                              "; it needs double quotes around names and strings, no line break in "
+                              "a string, and no comma after the last element");
     return false;
   }
 
@@ -202,53 +201,8 @@ class JsonRequestChecker final : public nlohmann::json::json_sax_t {
   std::vector<Level> levels_;
   Status status_;
   size_t values_ = 0;
-  bool has_syntax_error_ = false;
   bool needs_respelling_ = false;
 };
-
-// Appends the string at the beginning of `text` in double quotes, and removes it from `text`.
-void MoveJsonString(std::string_view* text, std::string* out) {
-  const char quote = text->front();
-  size_t i = 1;
-  *out += '"';
-  for (; i < text->size() && (*text)[i] != quote; ++i) {
-    const bool is_escaped = (*text)[i] == '\\' && i + 1 < text->size();
-    const char c = (*text)[is_escaped ? ++i : i];
-    if (absl::ascii_iscntrl(c)) {
-      *out += fmt::format("\\u{:04x}", static_cast<int>(c));
-      continue;
-    }
-    if (c == '"' || (is_escaped && c != '\'')) *out += '\\';
-    *out += c;
-  }
-  *out += '"';
-  text->remove_prefix(std::min(i + 1, text->size()));
-}
-
-// Protobuf also reads single quotes, names without quotes, line breaks in strings and a comma after
-// the last element, and scripts may rely on that. This rewrites them so that they can be checked.
-std::string ToStandardJson(std::string_view text) {
-  const auto first_after_spaces = [](std::string_view rest) {
-    const size_t at = rest.find_first_not_of(" \t\r\n");
-    return at == rest.npos ? '\0' : rest[at];
-  };
-  const auto is_in_name = [](char c) { return absl::ascii_isalnum(c) || c == '_' || c == '$'; };
-  std::string out;
-  while (!text.empty()) {
-    if (text.front() == '"' || text.front() == '\'') {
-      MoveJsonString(&text, &out);
-      continue;
-    }
-    const auto word =
-        static_cast<size_t>(std::ranges::find_if_not(text, is_in_name) - text.begin());
-    const std::string token(text.substr(0, std::max<size_t>(word, 1)));
-    text.remove_prefix(token.size());
-    const char next = word > 0 || token == "," ? first_after_spaces(text) : '\0';
-    if (token == "," && (next == '}' || next == ']')) continue;
-    out += word > 0 && next == ':' ? '"' + token + '"' : token;
-  }
-  return out;
-}
 
 void RespellMessage(const Descriptor* type, nlohmann::json* object);
 
@@ -276,8 +230,11 @@ void RespellMessage(const Descriptor* type, nlohmann::json* object) {
   *object = std::move(respelt);
 }
 
-StatusOr<std::string> RespellIfNeeded(const JsonRequestChecker& checker, const std::string& text,
-                                      const Descriptor* type, CallMemory* memory) {
+// Returns the text that protobuf must get in place of `text`, or "" if that is fine as it is.
+StatusOr<std::string> CheckJsonRequest(const std::string& text, const Descriptor* type,
+                                       CallMemory* memory) {
+  JsonRequestChecker checker(type);
+  nlohmann::json::sax_parse(text, &checker);
   RAFTKV_RETURN_IF_ERROR(checker.status());
   if (!checker.needs_respelling()) return std::string();
   constexpr size_t kParsedValueBytes = 128;
@@ -286,19 +243,6 @@ StatusOr<std::string> RespellIfNeeded(const JsonRequestChecker& checker, const s
   nlohmann::json request = nlohmann::json::parse(text);
   RespellMessage(type, &request);
   return request.dump();
-}
-
-// Returns the text that protobuf must get in place of `text`, or "" if that is fine as it is.
-StatusOr<std::string> CheckJsonRequest(const std::string& text, const Descriptor* type,
-                                       CallMemory* memory) {
-  JsonRequestChecker checker(type);
-  nlohmann::json::sax_parse(text, &checker);
-  if (!checker.has_syntax_error()) return RespellIfNeeded(checker, text, type, memory);
-  JsonRequestChecker lenient(type);
-  const std::string standard = ToStandardJson(text);
-  nlohmann::json::sax_parse(standard, &lenient);
-  if (lenient.has_syntax_error()) return checker.status();
-  return RespellIfNeeded(lenient, standard, type, memory);
 }
 
 }  // namespace

@@ -192,7 +192,10 @@ def guarded(**compare):
     ("kv/txn", {"success": [PUT, {"requestTxn": guarded(result="NOTEQUAL")}]},
      "success[1].request_txn.compare[0].result"),
     ("kv/txn", {"success": [{"request_range": {"key": KEY, "sortTarget": "modified"}}]}, "sort_target"),
-    ("kv/txn", "{compare: [{key: '%s', result: 'larger'},]}" % KEY, "compare[0].result"),
+    ("kv/put", '{key: "YQ=="}', "double quotes"),
+    ("kv/put", "{'key': 'YQ=='}", "double quotes"),
+    ("kv/put", '{"key": "YQ==",}', "no comma after the last"),
+    ("kv/put", '{"key": "YQ\n=="}', "no line break"),
     ("kv/range", {"key": KEY, "sort_order": "DESC"}, "sort_order"),
     ("kv/range", {"key": KEY, "sort_order": 7}, "sort_order"),
     ("kv/range", {"key": KEY, "limit": "many"}, "limit"),
@@ -232,9 +235,8 @@ def test_json_that_would_be_misread_is_refused(node, path, body, field):
     '{"key": "bA==", "range_end": "bQ==", "sort_order": 2, "limit": 1e0, "retry": {"sort_order": ["x", null]}}',
     '{"key": "bA==", "rangeEnd": "bQ", "sortOrder": "2", "limit": "1", "Limit": 1, "revision": null}',
     '{"Key": "bA==", "RangeEnd": "bQ==", "sort_order": "descend", "LIMIT": 5, "limit": 1}',
-    "{KEY: 'bA==', range_end: 'bQ==', SortOrder: 'Descend', Limit: 1,}",
-    '{"key": "bA==", "range_end": "bQ==", "sort_order": 2.0, "limit": 1, "serializable": "true"}',
-    "{key: 'bA==', range_end: 'bQ==', 'sort_order': 'DESCEND', limit: 1, note: 'it\\'s\n\"x\"',}"])
+    '{"KEY": "bA==", "range_end": "bQ==", "SortOrder": "Descend", "Limit": 1}',
+    '{"key": "bA==", "range_end": "bQ==", "sort_order": 2.0, "limit": 1, "serializable": "true"}'])
 def test_json_that_is_read_as_it_was_meant_is_accepted(node, body):
     for key in (b"l1", b"l2"):
         node.client.put(key, b"")
