@@ -17,6 +17,10 @@ TEST(WireTexts, AReasonSurvivesWrappingAndTheWire) {
   }
 }
 
+TEST(WireTexts, AStuckMemberRefusesWritesWithTheTextOfGosGrpc) {
+  EXPECT_EQ(ReasonOfText("there is no connection available"), Reason::kMemberStuck);
+}
+
 TEST(WireTexts, OtherTextsHaveNoReason) {
   EXPECT_EQ(ReasonOfText(""), Reason::kNone);
   EXPECT_EQ(ReasonOfText("can't open a file: permission denied"), Reason::kNone);

@@ -88,11 +88,9 @@ void NodeApi::Snapshot(const CallSpec& spec, ServerCall* call) {
     call->Finish(valid, nullptr);
     return;
   }
-  // Released versions of raftkvctl check what they get, but don't ask for a format. They can be told
-  // only by their library.
-  const bool expects_own_format =
-      request->resumable() || request->resume_id() != 0 || call->context.library.is_cpp;
-  if (sends_etcd_snapshots_ && !expects_own_format) request->set_etcd_format(true);
+  // Only raftkv's format can be resumed, so a client asks for it by asking for that.
+  const bool wants_own_format = request->resumable() || request->resume_id() != 0;
+  if (sends_etcd_snapshots_ && !wants_own_format) request->set_etcd_format(true);
   call->ReadCredentials();
   gate->Admit(spec, &call->context, request, [=, this](const Status& admitted) {
     gate->Audit(spec, call->context, "", admitted);

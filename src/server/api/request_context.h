@@ -41,8 +41,7 @@ struct Requester {
 // Says which library a client uses, because they retry after different errors.
 struct ClientLibrary {
   bool is_grpc = false;  // not HTTP, and not a call that one service makes to another
-  bool is_cpp = false;   // gRPC's library for C++
-  bool is_go = false;    // the one for Go, as in etcd's client, which tries other members by itself
+  bool is_go = false;    // gRPC for Go, as in etcd's client, which tries other members by itself
   int etcd_minor = 0;    // 7 for etcd's Go client 3.7; 0 if the client does not say
 };
 

@@ -44,7 +44,7 @@ bool IsServedWhileStuck(const Request& request, Health health) {
 // Use it only for a call of which nothing was done. etcd's Go client sends a read to the next member
 // after any UNAVAILABLE, but a write only after this exact text, which to it means "never sent".
 inline Status RefusalWhileStuck(Health health, bool changes, const RequestContext& context) {
-  if (!changes || !context.library.is_grpc || context.library.is_cpp) return ErrorFor(health);
+  if (!changes || !context.library.is_grpc) return ErrorFor(health);
   return {Code::kUnavailable, "there is no connection available"};
 }
 

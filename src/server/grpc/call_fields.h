@@ -33,7 +33,6 @@ struct CallFields {
       timeout = ParseTimeout(value);
       if (!timeout) has_malformed_timeout = true;
     } else if (name == "user-agent") {
-      library.is_cpp = value.starts_with("grpc-c++/");
       library.is_go = value.contains("grpc-go/");
     } else if (name == "client-api-version") {
       library.etcd_minor = EtcdMinorOf(value);

@@ -19,6 +19,7 @@ std::string_view AdviceFor(std::string_view error) {
       {Reason::kRoleNotGranted, "'raftkvctl user get' shows the roles of a user"},
       {Reason::kPermissionNotGranted,
        "give the key or the range exactly as 'raftkvctl role get' shows it"},
+      {Reason::kMemberStuck, "'raftkvctl doctor' says why this member can't serve"},
       {Reason::kInvalidAuthMgmt,
        "while authentication is on, the user root and its role root can't be removed"},
   };

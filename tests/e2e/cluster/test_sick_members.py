@@ -86,6 +86,10 @@ def assert_everybody_is_told(node, state, cause, reason):
 def assert_sends_clients_away(node):
     # etcd's client sends a write to the next member only after this text.
     assert error_of(node.client.put, b"refused", b"v") == (UNAVAILABLE, "there is no connection available")
+    with node.connect(options=[("grpc.primary_user_agent", "grpc-c++/1.51.1")]) as cpp:
+        assert error_of(cpp.put, b"refused", b"v") == (UNAVAILABLE, "there is no connection available")
+    # Exit code 1 says that nothing was written.
+    assert "raftkvctl doctor" in raftkvctl([node], "put", "refused", "v", "--command-timeout=500ms", code=1)
     code, text = error_of(node.client.get, b"k")
     assert code == UNAVAILABLE and "this member is stuck" in text
     with WatchStream(node.client) as stream:
