@@ -61,7 +61,7 @@ class Downloader {
   // Makes one call, which asks for everything after the last whole chunk if the member can do that.
   grpc::Status Fetch(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context) {
     etcdserverpb::SnapshotRequest request;
-    request.set_resumable(true);
+    request.set_resumable(true);  // which asks for raftkv's format, unless etcd_format is set
     request.set_quick_digest(true);
     request.set_etcd_format(wants_etcd_format_);
     const bool is_new = !is_resumable_ || chunks() == 0;
@@ -86,9 +86,7 @@ class Downloader {
       progress_.Add(part.blob().size());
       // A bbolt file begins with the number of its first page.
       if (!is_etcd_format_ && !part.blob().empty()) is_etcd_format_ = part.blob().front() == '\0';
-      if (is_etcd_format_ == false && wants_etcd_format_) {
-        damage_ = {Code::kUnimplemented, "it can't send etcd's format; upgrade that member"};
-      } else if (is_etcd_format_ != true) {
+      if (is_etcd_format_ != true) {
         const uint64_t before = chunks();
         damage_ = reader_->Add(part.blob());
         // A chunk has ended within this part, so no later call asks for anything before the part.

@@ -25,7 +25,7 @@ struct Download {
 
 // Writes the backup of `endpoint` to `file`. If the member warns of its backup, the
 // transfer ends at once, unless `accepts_warning`. Says on `err` when it goes on after a break. etcd
-// always sends its own format, and older versions of raftkv theirs.
+// always sends its own format.
 Download DownloadBackup(Client* client, const std::string& endpoint, NewFile* file,
                         bool accepts_warning, bool wants_etcd_format, std::ostream* err);
 

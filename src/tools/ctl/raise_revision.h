@@ -9,7 +9,7 @@
 namespace raftkv::tools::ctl {
 
 // Raises the cluster's revision above `revision`, and compacts its history. Returns false if the
-// cluster refuses: it is etcd, one of its members is too old, or the user lacks the role root.
+// cluster refuses: it is etcd, a held upgrade forbids it, or the user lacks the role root.
 StatusOr<bool> RaiseRevisionAbove(Client* client, int64_t revision);
 
 }  // namespace raftkv::tools::ctl

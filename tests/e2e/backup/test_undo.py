@@ -144,7 +144,7 @@ def test_a_server_without_times_is_named():
     server.start()
     try:
         for args in (["get", "k", "--at", "now"], ["watch", "k", "--times"], ["undo", "k", "--at", "now"]):
-            assert "is etcd or an older raftkv" in raftkvctl([endpoint], *args, code=1)
+            assert "is etcd, and does not know" in raftkvctl([endpoint], *args, code=1)
     finally:
         server.stop(None)
 

@@ -45,8 +45,7 @@ StatusOr<uint64_t> ReadRate(const char* flag, const std::optional<std::string>& 
 int ReportControl(const CallResult& result, const char* command, const Output& output) {
   if (result.verdict == Verdict::kDone) return kExitOk;
   if (result.code == grpc::StatusCode::UNIMPLEMENTED)
-    return Fail(output, command,
-                result.endpoint + " is etcd, or a raftkv that is too old for this");
+    return Fail(output, command, result.endpoint + " is etcd, which can't do that");
   if (result.code == grpc::StatusCode::PERMISSION_DENIED)
     return Fail(output, command, result.error + "; this needs the role root");
   return Report(result, command, output);

@@ -14,7 +14,7 @@ using ActivityStub = raftkvpb::Activity::Stub;
 Status ActivityStatus(const CallResult& result, const char* advice_if_denied) {
   if (result.verdict == Verdict::kDone) return Status::Ok();
   if (result.code == grpc::StatusCode::UNIMPLEMENTED)
-    return {Code::kUnimplemented, result.endpoint + " is etcd, or a raftkv before 0.4"};
+    return {Code::kUnimplemented, result.endpoint + " is etcd, which does not record that"};
   const bool is_denied = result.code == grpc::StatusCode::PERMISSION_DENIED;
   return {Code::kUnavailable, result.error + (is_denied ? advice_if_denied : "")};
 }

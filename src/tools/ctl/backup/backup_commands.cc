@@ -280,7 +280,7 @@ int RunBackupNow(Client* client, const Output& output, bool as_json) {
     const CallResult result = client->Read(
         Bind<raftkvpb::Recovery>(&raftkvpb::Recovery::Stub::BackUp, request, &response));
     if (result.code == grpc::StatusCode::UNIMPLEMENTED) {
-      response.set_error("the server is etcd or an older raftkvd; use 'raftkvctl snapshot save'");
+      response.set_error("the server is etcd; use 'raftkvctl snapshot save'");
     } else if (result.verdict != Verdict::kDone) {
       return Report(result, "backup now", output);
     }
@@ -308,8 +308,6 @@ int RunBackupTakeOver(Client* client, const Output& output) {
     const CallResult result = client->Read(
         Bind<raftkvpb::Recovery>(&raftkvpb::Recovery::Stub::BackUp, request, &response));
     if (result.verdict != Verdict::kDone) return Report(result, kCommand, output);
-    if (response.revision() != 0)
-      response.set_error("the leader runs an older version; upgrade it first");
     if (!response.error().empty()) return Fail(output, kCommand, response.error(), kExitFailed);
   }
   *output.out << "This cluster now owns the " << response.series_taken_over()

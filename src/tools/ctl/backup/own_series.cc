@@ -8,7 +8,7 @@
 namespace raftkv::tools::ctl {
 namespace {
 
-// Older versions and etcd tell no history.
+// etcd tells no history.
 StatusOr<backup::Label> AskLabel(Client* client) {
   const etcdserverpb::MemberListRequest list;
   etcdserverpb::MemberListResponse members;

@@ -140,7 +140,7 @@ int AskForTakeover(const Output& output, const std::string& data_dir, datadir::T
                   has_ended ? "the node has ended, and nothing was changed. Start it, and run the "
                               "command again"
                             : "the node has not responded, and nothing was changed. It may be "
-                              "starting, or run an older version; see its log");
+                              "starting; see its log");
     }
     return Fail(
         output, kTakeOver,
@@ -163,8 +163,8 @@ StatusOr<std::string> AskRunning(const std::string& data_dir,
   // This request outlasts the process, so a node that its supervisor starts again still responds.
   if (auto answer = AwaitAnswer(data_dir, kAnswerPatience)) return *std::move(answer);
   return Status(Code::kOutcomeUnknown,
-                "the node has not answered; see its log, and start it again with this version if "
-                "it has ended or is older. To call this off, remove " +
+                "the node has not answered; see its log, and start it again if "
+                "it has ended. To call this off, remove " +
                     data_dir + "/" + datadir::kRecoverRequestFile);
 }
 

@@ -25,9 +25,7 @@ StatusOr<int64_t> AskHowFarCopied(Side* target, uint64_t source) {
 Status RevisionWriter::Protect() {
   raftkvpb::ProtectCopyRequest request;
   request.set_source(source_);
-  const Status status = target_->Call(&raftkvpb::Revisions::Stub::ProtectCopy, request).status();
-  if (status.code() != Code::kUnimplemented) return status;
-  return InvalidArgument("the target is too old for --read-only; upgrade all its members");
+  return target_->Call(&raftkvpb::Revisions::Stub::ProtectCopy, request).status();
 }
 
 raftkvpb::CopiedChange ToCopiedChange(mvccpb::KeyValue* kv, bool is_deletion) {

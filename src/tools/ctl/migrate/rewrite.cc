@@ -97,7 +97,8 @@ class Rewrite {
     return {Code::kFailedPrecondition,
             "revisions would go back from " + source + " to " + std::to_string(reached) +
                 ", and watchers would miss changes without an error. The target can't raise its "
-                "revision. If it is raftkv, upgrade all its members. If it is etcd, create it from "
+                "revision. If it is raftkv, log in with the role root, and finalize any held "
+                "upgrade. If it is etcd, create it from "
                 "an empty cluster's snapshot with 'etcdutl snapshot restore --mark-compacted "
                 "--bump-revision " +
                 std::to_string(copied_ + kRoomForChanges) +

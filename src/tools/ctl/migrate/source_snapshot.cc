@@ -40,9 +40,6 @@ StatusOr<std::unique_ptr<etcd::Database>> FetchFromAnyMember(Side* source,
                 (download.warning.empty() ? download.call.error : download.warning);
       continue;
     }
-    if (!download.is_etcd_format) {
-      return Status(Code::kUnimplemented, endpoint + " can't send a snapshot in etcd's format");
-    }
     RAFTKV_ASSIGN_OR_RETURN(auto file,
                             etcd::InputFile::Open(scratch->path(), "the snapshot of " + endpoint));
     Progress shown("checking the snapshot");

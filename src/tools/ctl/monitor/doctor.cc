@@ -150,7 +150,6 @@ class Examination {
   }
 
   void Health(const MemberOverview& member) {
-    if (!member.report().has_health()) return;
     const raftkvpb::MemberHealth& health = member.report().health();
 
     if (health.state() != "ok") {
@@ -164,7 +163,7 @@ class Examination {
       return;
     }
     for (const MemberOverview& other : overview_.members()) {
-      // Sick members have a finding of their own, and older versions talk only to the leader.
+      // Sick members have a finding of their own.
       if (other.report().health().state() != "ok" ||
           std::ranges::count(health.unheard_members(), other.member().id()) == 0) {
         continue;

@@ -51,8 +51,7 @@ CallResult FetchOverview(Client* client, raftkvpb::OverviewResponse* overview) {
   CallResult result =
       client->Read(Bind<raftkvpb::Monitor>(&raftkvpb::Monitor::Stub::Overview, request, overview));
   if (result.code == grpc::StatusCode::UNIMPLEMENTED) {
-    result.error =
-        result.endpoint + " is etcd or an older raftkv; use 'raftkvctl status --cluster'";
+    result.error = result.endpoint + " is etcd; use 'raftkvctl status --cluster'";
   }
   return result;
 }

@@ -176,12 +176,8 @@ Finding NotKnownYet(const char* check, const std::string& why) {
 
 Growth FetchGrowth(Client* client, const raftkvpb::OverviewResponse& overview) {
   for (const raftkvpb::MemberOverview& member : overview.members()) {
-    const bool was_asked = member.member().id() == overview.header().member_id();
+    if (member.member().id() != overview.header().member_id()) continue;
     const raftkvpb::ReportResponse& report = member.report();
-    // The leader's flags decide on compaction.
-    if ((was_asked || &member == DecidingMember(overview)) && !report.has_compaction())
-      return Status(Code::kUnimplemented, NameOf(member) + " runs an older version");
-    if (!was_asked) continue;
     const bool is_slow = report.health().cause().ends_with("_slow");
     if ((report.health().state() != "ok" && !is_slow) || report.status().leader() == 0 ||
         MetricOf(member, "raftkv_apply_lag_seconds") >= 2) {

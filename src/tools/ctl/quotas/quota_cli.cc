@@ -40,7 +40,7 @@ class QuotaCommands final : public Subcommands {
  private:
   static int ReportCall(CallResult result, const char* command, const Output& output) {
     if (result.code == grpc::StatusCode::UNIMPLEMENTED)
-      result.error = result.endpoint + " has no quotas: it is etcd, or an older raftkv";
+      result.error = result.endpoint + " has no quotas: it is etcd";
     if (result.code == grpc::StatusCode::PERMISSION_DENIED)
       result.error += "; only the role root may change quotas";
     return Report(result, command, output);

@@ -9,8 +9,7 @@
 
 namespace raftkv::tools::ctl {
 
-// Returns the quotas as one member knows them, which needs no leader. etcd and older versions of raftkv
-// have none. Blocks.
+// Returns the quotas as one member knows them, which needs no leader. etcd has none. Blocks.
 StatusOr<raftkvpb::QuotasResponse> AskQuotasOfMember(Client* client);
 
 // Leaves the quotas that cover some keys that start with `prefix`.

@@ -18,9 +18,7 @@ CallResult ChangeSites(Client* client, const raftkvpb::SiteChange& change,
   CallResult result =
       client->Change(Bind<raftkvpb::Sites>(&raftkvpb::Sites::Stub::Change, change, response));
   if (result.code == grpc::StatusCode::UNIMPLEMENTED) {
-    result.error =
-        result.endpoint +
-        " or its leader is etcd or an older raftkv, which has no sites and no preferred leader";
+    result.error = result.endpoint + " is etcd, which has no sites and no preferred leader";
   }
   return result;
 }

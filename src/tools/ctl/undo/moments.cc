@@ -10,7 +10,7 @@ namespace {
 Status ErrorAboutTimes(const CallResult& result, const std::string& advice) {
   if (result.code == grpc::StatusCode::UNIMPLEMENTED) {
     return {Code::kUnimplemented, result.endpoint +
-                                      " is etcd or an older raftkv, and does not know when "
+                                      " is etcd, and does not know when "
                                       "revisions were made; " +
                                       advice};
   }

@@ -109,7 +109,7 @@ class UndoCli : public Subcommands {
       return fail(began_at.status());
     }
     StatusOr<OldState> old = FetchOldState(c.client, c.output, *keys, *target, backup_);
-    if (!old.ok()) return fail(old.status());  // which says more about a server that is too old
+    if (!old.ok()) return fail(old.status());  // which says more if the server is etcd
     if (!began_at.ok()) return fail(began_at.status());
     const StatusOr<Plan> plan =
         MakePlan(c.client, *keys, *began_at, old->keys.get(), choices_, backup_.scratch_dir);
