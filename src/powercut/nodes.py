@@ -67,7 +67,7 @@ class Node:
                 f"--initial-advertise-peer-urls={self.peer_url(self.number)}"]
 
     def arguments(self, data: object, heartbeat_ms: int) -> list[str]:
-        ours = ["--listen-http-urls=none", "--free-space-reserve-bytes=0"] if self.program == "raftkvd" else []
+        ours = ["--free-space-reserve-bytes=0"] if self.program == "raftkvd" else []
         return [*self.identity(data), f"--listen-peer-urls={self.peer_url(self.number)}",
                 f"--listen-client-urls={self.url}", f"--advertise-client-urls={self.url}",
                 f"--heartbeat-interval={heartbeat_ms}", f"--election-timeout={10 * heartbeat_ms}", *ours,

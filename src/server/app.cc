@@ -207,9 +207,7 @@ void App::LogServing() const {
   if (const std::string exposure = DescribeExposure(options_, needs_login); !exposure.empty()) {
     LogWarning("{}", exposure);
   }
-  const std::vector<Url>& http = options_.listen_http_urls.empty()
-                                     ? options_.listen_client_http_urls
-                                     : options_.listen_http_urls;
+  const std::vector<Url>& http = options_.listen_http_urls;
   LogInfo("serving client={} http={} peer={}", options_.listen_client_urls[0].ToString(),
           http.empty() ? "same" : http[0].ToString(), options_.listen_peer_urls[0].ToString());
 }

@@ -188,7 +188,6 @@ std::vector<std::string> Cluster::RaftkvCommand(int i) const {
       "--listen-peer-urls=" + SecureUrl(node.peer_port),
       "--initial-advertise-peer-urls=" + SecureUrl(node.called_port),
       "--listen-http-urls=" + Url(node.http_port),
-      "--advertise-http-urls=" + Url(node.http_port),
       "--initial-cluster=" + InitialCluster(),
       "--initial-cluster-token=torture",
       std::string("--initial-cluster-state=") + (node.joins ? "existing" : "new"),

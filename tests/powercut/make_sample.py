@@ -19,11 +19,6 @@ from powercut.kit import Kit  # noqa: E402
 from powercut.nodes import HostNodes, Node  # noqa: E402
 
 
-class OldNode(Node):
-    def arguments(self, *arguments):
-        return [flag for flag in super().arguments(*arguments) if flag != "--listen-http-urls=none"]
-
-
 def without_owner(entry):
     entry.uname = entry.gname = ""
     return None if entry.name.endswith("/LOG") else entry
@@ -34,7 +29,7 @@ def main(raftkvd):
     noise = random.Random(1).randbytes(20_000)
     steps = [{key: value and noise[number:number + len(value)] for key, value in step.items()}
              for number, step in enumerate(load.make_steps(0, 200, "sample"))]
-    node = OldNode("raftkvd", "127.0.0.1", 1, 1, ["--memtable-bytes=262144"])
+    node = Node("raftkvd", "127.0.0.1", 1, 1, ["--memtable-bytes=262144"])
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         with HostNodes(Kit(None, {"raftkvd": raftkvd}), folder) as host:

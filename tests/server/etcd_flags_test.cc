@@ -119,7 +119,8 @@ TEST(EtcdFlags, MembersAreComparedAsOftenAsTheyAsk) {
   ASSERT_TRUE(parsed.ok()) << parsed.status();
   EXPECT_EQ(parsed->options.corrupt_check_time_s, 120u);
   EXPECT_EQ(ParseFlags({"--corrupt-check-time=0s"})->options.corrupt_check_time_s, 0u);
-  ExpectBadFlags({"--corrupt-check-time=1h", "--corrupt-check-time-s=60"}, "give one");
+  EXPECT_EQ(ParseFlags({"--corrupt-check-time=1500ms"})->options.corrupt_check_time_s, 2u);
+  EXPECT_EQ(ParseFlags({"--corrupt-check-time-s=60"})->options.corrupt_check_time_s, 60u);
   ExpectBadFlags({"--corrupt-check-time=nans"}, "is no duration");
 }
 

@@ -237,7 +237,7 @@ class HttpServerTest : public testing::TestWithParam<bool> {
  protected:
   void Start(const HttpLimits& limits = {}) {
     server_ = std::make_unique<HttpPorts>(limits, &handler_, INT_MAX, certificates_.server());
-    const auto ports = server_->Listen({{"127.0.0.1", 0, GetParam()}}, /*are_client_ports=*/true);
+    const auto ports = server_->Listen({{"127.0.0.1", 0, GetParam()}});
     ASSERT_TRUE(ports.ok()) << ports.status();
     address_.sin_family = AF_INET;
     address_.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -423,7 +423,7 @@ TEST_P(HttpServerTest, AClientMaySpeakAtTheMomentAtWhichItGivesWay) {
   clients.front().Send("GET ");
   std::array<int, 2> ends{};
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
-  server_->server()->Take(/*at_client_port=*/true, rpc::Accepted::Plain(ends[0]));
+  server_->server()->Take(rpc::Accepted::Plain(ends[0]));
   handler_.LetGo();
   EXPECT_EQ(clients.front().ReadToEnd(), "");
   ExpectAnswer();

@@ -103,19 +103,18 @@ TEST(Options, AnAddressThatNobodyCanConnectToIsNotAdvertised) {
                  "the same URL");
 }
 
-TEST(Options, HttpHasADefaultPortUnlessOtherFlagsSpeakAgainstIt) {
-  const auto has_default = [](const std::vector<std::string>& flags) {
-    return ParseFlags(flags).value().options.default_http_url.has_value();
+TEST(Options, HttpHasAPortOfItsOwnOnlyIfOneIsAskedFor) {
+  const auto ports = [](const std::vector<std::string>& flags) {
+    return ParseFlags(flags).value().options.listen_http_urls.size();
   };
-  EXPECT_TRUE(has_default({}));
-  EXPECT_TRUE(has_default({"--listen-client-urls=http://10.0.0.1:2379"}));
-  EXPECT_FALSE(has_default({"--listen-http-urls=none"}));
-  EXPECT_FALSE(has_default({"--listen-http-urls=http://127.0.0.1:8080"}));
-  EXPECT_FALSE(has_default({"--listen-metrics-urls=http://127.0.0.1:2381"}));
-  EXPECT_FALSE(has_default({"--listen-client-urls=http://127.0.0.1:2381"}));
-  EXPECT_FALSE(has_default({"--cert-file=c", "--key-file=k"}));
-  EXPECT_FALSE(has_default({"--peer-cert-file=c", "--peer-key-file=k"}));
-  EXPECT_FALSE(has_default({"--initial-cluster=default=http://h:2380,n2=http://h:2382"}));
+  EXPECT_EQ(ports({}), 0u);
+  EXPECT_EQ(ports({"--listen-http-urls=none"}), 0u);
+  EXPECT_EQ(ports({"--listen-http-urls=http://h:1", "--listen-client-http-urls=http://h:2"}), 2u);
+}
+
+TEST(Options, ALimitForSlowRequestsMustBeADuration) {
+  ExpectBadFlags({"--warning-apply-duration=never"}, "--warning-apply-duration: 'never'");
+  ExpectBadFlags({"--warning-unary-request-duration=300"}, "write it like 300ms");
 }
 
 TEST(Options, AddressesThatOnlyLookUnspecified) {

@@ -131,13 +131,13 @@ void DefineClusterFlags(CLI::App* app, ServerOptions* o, ClusterFlags* raw) {
   app->add_option("--initial-advertise-peer-urls", raw->initial_advertise_peer_urls,
                   "Peer URLs to advertise to the other members (default: --listen-peer-urls)");
   app->add_option("--listen-http-urls", raw->listen_http_urls,
-                  "Additional URLs that serve HTTP but not gRPC; 'none': serve HTTP only at "
-                  "--listen-client-urls (default: http://127.0.0.1:2381, if that port is free and "
-                  "there is neither TLS nor --listen-metrics-urls)");
+                  "Additional URLs that serve HTTP but not gRPC (default: none)");
+  // Not an alias, because a node may be given both.
   app->add_option("--listen-client-http-urls", raw->listen_client_http_urls,
-                  "Additional URLs that serve HTTP but not gRPC, under etcd's name for the flag");
-  app->add_option("--advertise-http-urls", raw->advertise_http_urls,
-                  "HTTP URLs to advertise (default: --listen-http-urls)");
+                  "The same as --listen-http-urls, under etcd's name for the flag");
+  app->add_option(
+      "--advertise-http-urls", raw->advertise_http_urls,
+      "URLs whose hosts are accepted in HTTP requests, as those in --host-whitelist are");
   app->add_option("--listen-metrics-urls", raw->listen_metrics_urls,
                   "Also serve /metrics, /health, /livez and /readyz here, and nothing else");
   app->add_option("--initial-cluster", raw->initial_cluster,
@@ -189,8 +189,8 @@ Status ResolveClusterFlags(const ClusterFlags& raw, ServerOptions* o,
         ParseUrls("listen-metrics-urls", raw.listen_metrics_urls, &o->listen_metrics_urls));
   }
   if (!raw.listen_client_http_urls.empty()) {
-    RAFTKV_RETURN_IF_ERROR(ParseUrls("listen-client-http-urls", raw.listen_client_http_urls,
-                                     &o->listen_client_http_urls));
+    RAFTKV_RETURN_IF_ERROR(
+        ParseUrls("listen-client-http-urls", raw.listen_client_http_urls, &o->listen_http_urls));
   }
   return ResolveMembers(raw, o, warnings);
 }

@@ -1,7 +1,6 @@
 // Chooses URLs that the flags leave open.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,9 +16,5 @@ Url WithLoopback(const std::string& flag, Url url, std::vector<std::string>* war
 // Replaces unspecified hosts in the advertised URLs by this member's host in --initial-cluster,
 // since no other machine could connect to them. Adds a warning for each that others are told.
 void ReplaceUnspecifiedHosts(ServerOptions* options, std::vector<std::string>* warnings);
-
-// Returns where to serve HTTP if --listen-http-urls is not given, or nothing if the other flags
-// speak against the default port.
-std::optional<Url> DefaultHttpUrl(const ServerOptions& options);
 
 }  // namespace raftkv::server

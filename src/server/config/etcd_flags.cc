@@ -25,7 +25,7 @@ constexpr char kSnapshots[] =
 constexpr char kBackend[] = "it tunes etcd's storage engine, and raftkv has another one";
 constexpr char kConnections[] = "raftkv has its own limits for connections";
 constexpr char kCompared[] =
-    "the leader compares the members' data by itself; see --corrupt-check-time-s";
+    "the leader compares the members' data by itself; see --corrupt-check-time";
 constexpr char kDiscovery[] =
     "raftkv uses no discovery service; name the members in --initial-cluster, or use "
     "--discovery-srv";
@@ -78,7 +78,7 @@ constexpr EtcdFlag kFlags[] = {
     {"--compact-hash-check-time", Kind::kValue, "", Otherwise::kIgnored, kCompared},
     {"--feature-gates", Kind::kValue, "", Otherwise::kIgnored,
      "raftkv has none of etcd's experiments; it compares the members' data (InitialCorruptCheck, "
-     "CompactHashCheck) by itself, see --corrupt-check-time-s"},
+     "CompactHashCheck) by itself, see --corrupt-check-time"},
     {"--discovery", Kind::kValue, "", Otherwise::kRefused, kDiscovery},
     {"--discovery-endpoints", Kind::kValue, "", Otherwise::kRefused, kDiscovery},
     {"--discovery-token", Kind::kValue, "", Otherwise::kRefused, kDiscovery},

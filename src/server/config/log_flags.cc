@@ -39,14 +39,14 @@ Status ReadRotation(const std::string& text, LogOutputs* outputs, std::vector<st
   return Status::Ok();
 }
 
-// Earlier releases started with any value, so a wrong one is no error.
-void ReadSlowLimit(const std::string& flag, const std::string& text,
-                   std::chrono::nanoseconds* limit, std::vector<std::string>* notes) {
-  if (text.empty()) return;
+// As in etcd, 0 stands for the default.
+Status ReadSlowLimit(const std::string& flag, const std::string& text,
+                     std::chrono::nanoseconds* limit) {
+  if (text.empty()) return Status::Ok();
   const std::optional<std::chrono::nanoseconds> given = ParseDuration(text);
-  if (!given)
-    notes->push_back(flag + " has no effect: '" + text + "' is not a duration like 300ms");
-  if (given && given->count() > 0) *limit = *given;
+  if (!given) return InvalidArgument(flag + ": '" + text + "' is no duration; write it like 300ms");
+  if (given->count() > 0) *limit = *given;
+  return Status::Ok();
 }
 
 }  // namespace
@@ -86,9 +86,10 @@ void DefineLogFlags(CLI::App* app, ServerOptions* options, LogFlags* flags) {
 Status ResolveLogFlags(const LogFlags& flags, ServerOptions* options,
                        std::vector<std::string>* notes) {
   if (flags.debug) options->log_level = "debug";
-  ReadSlowLimit("--warning-unary-request-duration", flags.slow_request, &options->slow.request,
-                notes);
-  ReadSlowLimit("--warning-apply-duration", flags.slow_apply, &options->slow.apply, notes);
+  RAFTKV_RETURN_IF_ERROR(ReadSlowLimit("--warning-unary-request-duration", flags.slow_request,
+                                       &options->slow.request));
+  RAFTKV_RETURN_IF_ERROR(
+      ReadSlowLimit("--warning-apply-duration", flags.slow_apply, &options->slow.apply));
   LogOutputs& outputs = options->log_outputs;
   outputs.to_stderr = false;
   for (std::string output : SplitCommas(flags.outputs)) {

@@ -11,7 +11,6 @@
 #include "server/config/auth_flags.h"
 #include "server/config/cluster_flags.h"
 #include "server/config/config_file.h"
-#include "server/config/default_urls.h"
 #include "server/config/environment.h"
 #include "server/config/etcd_flags.h"
 #include "server/config/etcd_version.h"
@@ -29,7 +28,6 @@ struct RawOptions {
   ClusterFlags cluster;
   std::string host_whitelist;
   std::string cors;
-  std::string corrupt_check_time;
   std::string compaction_mode = "periodic";
   std::string compaction_retention = "0";
   LogFlags log;
@@ -144,8 +142,6 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
          "Maximum number of client sessions, which make retries of writes safe. The leader's flag "
          "applies to the whole cluster (default: keep the cluster's setting, initially 100000)")
       ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 32));
-  // Version 0.1.0 had it. The empty group hides it from --help.
-  app->add_option("--client-threads")->check(CLI::Range(1, 256))->group("");
 }
 
 // How much log, replay and disk a node may take.
@@ -205,13 +201,11 @@ void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
                   "Raise the NOSPACE alarm, which refuses puts, above this much data; 0: never")
       ->check(CLI::Range(-(int64_t{1} << 62), INT64_MAX))
       ->capture_default_str();
-  app->add_option("--corrupt-check-time-s", o->corrupt_check_time_s,
-                  "Seconds between comparisons of the members' data; 0: never")
+  app->add_option("--corrupt-check-time,--corrupt-check-time-s,--experimental-corrupt-check-time",
+                  o->corrupt_check_time_s,
+                  "Time between comparisons of the members' data, in seconds or like 5m; 0: never")
       ->check(any)
       ->capture_default_str();
-  app->add_option(
-      "--corrupt-check-time,--experimental-corrupt-check-time", raw->corrupt_check_time,
-      "Like --corrupt-check-time-s, but a duration such as 5m or 1h, as in etcd; 0: never");
   app->add_option("--defrag-rate-bytes", o->defrag_rate_bytes,
                   "Maximum bytes per second that defragmentation rewrites; 0: no limit")
       ->check(any)
@@ -232,11 +226,6 @@ StatusOr<uint64_t> ReadDurationMs(const std::string& name, std::string text) {
 }
 
 Status ResolveUpkeep(const RawOptions& raw, ServerOptions* o, std::vector<std::string>* warnings) {
-  if (!raw.corrupt_check_time.empty()) {
-    RAFTKV_ASSIGN_OR_RETURN(const uint64_t ms,
-                            ReadDurationMs("--corrupt-check-time", raw.corrupt_check_time));
-    o->corrupt_check_time_s = (ms + 999) / 1000;
-  }
   const std::string& retention = raw.compaction_retention;
   uint64_t number = 0;
   const char* const text_end = retention.data() + retention.size();
@@ -335,6 +324,14 @@ std::string SaidBy(const Environment& environment) {
   return " (the environment sets flags too: " + Join(environment.used, " ") + ")";
 }
 
+// Rounds up, because etcd starts with any duration.
+std::string AsWholeSeconds(std::string& text) {
+  const std::optional<std::chrono::nanoseconds> duration = ParseDuration(text);
+  if (!duration) return AsSeconds(text);
+  text = std::to_string(std::chrono::ceil<std::chrono::seconds>(*duration).count());
+  return "";
+}
+
 // Lets the flags for sizes and times take units.
 void AcceptUnits(CLI::App* app) {
   for (CLI::Option* option : app->get_options()) {
@@ -345,9 +342,8 @@ void AcceptUnits(CLI::App* app) {
        {"--heartbeat-interval", "--election-timeout", "--session-ttl", "--replay-ms-max"}) {
     app->get_option(name)->transform(CLI::Validator(AsMilliseconds, ""));
   }
-  for (const char* name : {"--auth-token-ttl", "--corrupt-check-time-s"}) {
-    app->get_option(name)->transform(CLI::Validator(AsSeconds, ""));
-  }
+  app->get_option("--auth-token-ttl")->transform(CLI::Validator(AsSeconds, ""));
+  app->get_option("--corrupt-check-time")->transform(CLI::Validator(AsWholeSeconds, ""));
 }
 
 void DefineAllFlags(CLI::App* app, ServerOptions* options, RawOptions* raw) {
@@ -486,11 +482,6 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
   parsed.warnings = settings.warnings;
   Status status = Apply(settings, flags, &app);
   if (status.ok()) status = CheckEtcdFlags(settings, &parsed.notes);
-  if (status.ok() && app.count("--corrupt-check-time") > 0 &&
-      app.count("--corrupt-check-time-s") > 0) {
-    status = InvalidArgument(
-        "--corrupt-check-time and --corrupt-check-time-s set the same; give one of them");
-  }
   if (status.ok()) status = Resolve(raw, &parsed);
   if (!status.ok()) {
     return InvalidArgument(PlaceInFile(status.message(), settings) + status.message() +
@@ -508,14 +499,6 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
   options.threads = ThreadCounts::Within(options.processors != 0 ? options.processors : processors,
                                          options.FirstMemoryPlan().limit_bytes);
   options.auth.bcrypt_threads = options.threads.pool();
-  if (app.count("--listen-http-urls") == 0) {
-    parsed.options.default_http_url = DefaultHttpUrl(parsed.options);
-  }
-  if (app.count("--client-threads") > 0) {
-    parsed.warnings.emplace_back(
-        "--client-threads has no effect: threads follow --processors; you can "
-        "leave it out");
-  }
   if (!environment.used.empty()) {
     parsed.notes.push_back("flags are set by the environment: " + Join(environment.used, " "));
   }

@@ -82,9 +82,7 @@ struct ServerOptions {
   std::vector<Url> advertise_client_urls;
   std::vector<Url> listen_peer_urls;
   std::vector<Url> initial_advertise_peer_urls;
-  std::vector<Url> listen_http_urls;
-  std::vector<Url> listen_client_http_urls;
-  std::optional<Url> default_http_url;  // also serves HTTP there, unless the port is in use
+  std::vector<Url> listen_http_urls;  // also those of --listen-client-http-urls
   std::vector<Url> advertise_http_urls;
   std::vector<Url> listen_metrics_urls;
   tls::TlsConfig client_tls;  // for clients, HTTP and metrics

@@ -144,9 +144,8 @@ Status ResolveSelfSigned(const TlsFlags& flags, ServerOptions* options,
     return std::ranges::any_of(
         lists, [](const auto* urls) { return std::ranges::any_of(*urls, &Url::is_https); });
   };
-  const bool clients_use_tls =
-      has_https({&options->listen_client_urls, &options->listen_client_http_urls,
-                 &options->listen_http_urls, &options->listen_metrics_urls});
+  const bool clients_use_tls = has_https(
+      {&options->listen_client_urls, &options->listen_http_urls, &options->listen_metrics_urls});
   if (options->client_auto_tls && !clients_use_tls) {
     warnings->emplace_back("--auto-tls has no effect: no URL for clients begins with https://");
   }
@@ -244,10 +243,8 @@ Status ResolveTlsFlags(const TlsFlags& flags, ServerOptions* options,
   RAFTKV_RETURN_IF_ERROR(CheckPort(PeerPortFlags(), peer, flags.peer_client_cert_auth));
   RAFTKV_RETURN_IF_ERROR(
       CheckUrls("--listen-client-urls", options->listen_client_urls, ClientPortFlags(), client));
-  RAFTKV_RETURN_IF_ERROR(
-      CheckUrls("--listen-http-urls", options->listen_http_urls, ClientPortFlags(), client));
-  RAFTKV_RETURN_IF_ERROR(CheckUrls("--listen-client-http-urls", options->listen_client_http_urls,
-                                   ClientPortFlags(), client));
+  RAFTKV_RETURN_IF_ERROR(CheckUrls("--listen-http-urls or --listen-client-http-urls",
+                                   options->listen_http_urls, ClientPortFlags(), client));
   RAFTKV_RETURN_IF_ERROR(
       CheckUrls("--listen-metrics-urls", options->listen_metrics_urls, ClientPortFlags(), client));
   RAFTKV_RETURN_IF_ERROR(

@@ -8,9 +8,6 @@
 #include <utility>
 #include <vector>
 
-#include "server/http/http_json.h"
-#include "server/http/http_library.h"
-
 namespace raftkv::server {
 namespace {
 
@@ -76,15 +73,8 @@ bool IsExcluded(const httplib::Request& request, const std::string& name) {
   return std::any_of(begin, end, [&name](const auto& each) { return each.second == name; });
 }
 
-// Returns whether a failure is an error of the REST API, and not etcd's lines. Programs that were
-// written for the HTTP port expect that of /readyz.
-bool WantsRestError(const httplib::Request& request) {
-  return request.path == "/readyz" && !request.has_param("verbose") &&
-         !CurrentExchange().request->origin.at_client_port;
-}
-
-void AnswerChecks(const std::vector<HealthCheck>& checks, bool serves_rest,
-                  const httplib::Request& request, httplib::Response& response) {
+void AnswerChecks(const std::vector<HealthCheck>& checks, const httplib::Request& request,
+                  httplib::Response& response) {
   std::string lines;
   bool is_well = true;
   for (const HealthCheck& check : checks) {
@@ -95,20 +85,16 @@ void AnswerChecks(const std::vector<HealthCheck>& checks, bool serves_rest,
     if (!status.ok()) is_well = false;
   }
   if (!is_well) response.status = 503;
-  if (!is_well && serves_rest && WantsRestError(request)) {
-    response.set_content(ErrorJson({503, "not_ready", lines}) + "\n", "application/json");
-    return;
-  }
   const bool tells_all = !is_well || request.has_param("verbose");
   response.set_content((tells_all ? lines : "") + (is_well ? "ok\n" : ""), "text/plain");
 }
 
 // Adds a route for all checks at `path`, and one for each check below it.
 void AddCheckRoutes(httplib::Server* server, const std::string& path,
-                    const std::vector<HealthCheck>& checks, bool serves_rest) {
+                    const std::vector<HealthCheck>& checks) {
   const auto add = [=](const std::string& at, const std::vector<HealthCheck>& some) {
     server->Get(at, [=](const httplib::Request& request, httplib::Response& response) {
-      AnswerChecks(some, serves_rest, request, response);
+      AnswerChecks(some, request, response);
     });
   };
   add(path, checks);
@@ -148,9 +134,9 @@ HttpWait HealthWaitsFor(std::string_view path) {
 }
 
 void AddHealthRoutes(httplib::Server* server, NodeApi* api,
-                     const std::function<std::string()>& metrics, bool serves_rest) {
-  AddCheckRoutes(server, "/livez", LiveChecks(api), serves_rest);
-  AddCheckRoutes(server, "/readyz", ReadyChecks(api), serves_rest);
+                     const std::function<std::string()>& metrics) {
+  AddCheckRoutes(server, "/livez", LiveChecks(api));
+  AddCheckRoutes(server, "/readyz", ReadyChecks(api));
   server->Get("/health", [api](const httplib::Request& request, httplib::Response& response) {
     const std::string reason = WhyUnhealthy(request, api);
     if (!reason.empty()) response.status = 503;

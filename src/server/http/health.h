@@ -23,8 +23,8 @@ bool IsProbePath(std::string_view path);
 HttpWait HealthWaitsFor(std::string_view path);
 
 // Adds handlers for /health, /livez, /readyz and /metrics to `server`. `api` must outlive `server`.
-// `metrics` returns the text of /metrics. `serves_rest` says whether `server` has the REST API too.
+// `metrics` returns the text of /metrics.
 void AddHealthRoutes(httplib::Server* server, NodeApi* api,
-                     const std::function<std::string()>& metrics, bool serves_rest);
+                     const std::function<std::string()>& metrics);
 
 }  // namespace raftkv::server

@@ -295,10 +295,9 @@ void AddKeyRoutes(httplib::Server* server, NodeApi* api) {
 // The host names by which clients know this node.
 std::vector<std::string> OwnNames(const ServerOptions& options) {
   std::vector<std::string> names = options.host_whitelist;
-  for (const auto* urls :
-       {&options.listen_http_urls, &options.listen_client_http_urls, &options.advertise_http_urls,
-        &options.listen_metrics_urls, &options.listen_client_urls, &options.advertise_client_urls,
-        &options.initial_advertise_peer_urls}) {
+  for (const auto* urls : {&options.listen_http_urls, &options.advertise_http_urls,
+                           &options.listen_metrics_urls, &options.listen_client_urls,
+                           &options.advertise_client_urls, &options.initial_advertise_peer_urls}) {
     for (const Url& url : *urls) names.push_back(url.host);
   }
   return names;
@@ -336,7 +335,7 @@ class ApiHandler : public HttpHandler {
                              "the request was refused by the HTTP layer"});
       }
     });
-    AddHealthRoutes(&library_, api, metrics, serves_ == Serves::kAll);
+    AddHealthRoutes(&library_, api, metrics);
     if (serves_ == Serves::kHealthOnly) return;
     library_.Options(R"([\s\S]*)", [](const httplib::Request&, httplib::Response&) {});
     AddStatusRoutes(&library_, EtcdVersion(options.etcd_version));
@@ -521,26 +520,15 @@ StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
   http->api_ =
       std::make_unique<HttpPorts>(LimitsFor(options, memory, connections), http->api_handler_.get(),
                                   descriptors.http_end, certificates, api->recorder().room());
-  RAFTKV_RETURN_IF_ERROR(
-      InFlag("--listen-http-urls",
-             http->api_->Listen(options.listen_http_urls, /*are_client_ports=*/false)));
-  RAFTKV_RETURN_IF_ERROR(
-      InFlag("--listen-client-http-urls",
-             http->api_->Listen(options.listen_client_http_urls, /*are_client_ports=*/true)));
-  if (const std::optional<Url>& url = options.default_http_url) {
-    // Nobody has asked for the default port, so the node starts without it if it is taken.
-    const bool is_served = http->api_->Listen({*url}, /*are_client_ports=*/false).ok();
-    LogInfo("HTTP is {} at {}", is_served ? "also served" : "not served, as the port is in use,",
-            url->ToString());
-  }
+  RAFTKV_RETURN_IF_ERROR(InFlag("--listen-http-urls or --listen-client-http-urls",
+                                http->api_->Listen(options.listen_http_urls)));
   if (options.listen_metrics_urls.empty()) return http;
   http->health_handler_ = std::make_unique<ApiHandler>(Serves::kHealthOnly, options, api, metrics);
   http->health_ = std::make_unique<HttpPorts>(
       LimitsFor(options, memory, std::max(connections / 8, kMonitorConnectionsMin)),
       http->health_handler_.get(), descriptors.monitors_end, certificates, api->recorder().room());
   RAFTKV_RETURN_IF_ERROR(
-      InFlag("--listen-metrics-urls",
-             http->health_->Listen(options.listen_metrics_urls, /*are_client_ports=*/false)));
+      InFlag("--listen-metrics-urls", http->health_->Listen(options.listen_metrics_urls)));
   return http;
 }
 

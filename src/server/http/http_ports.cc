@@ -17,16 +17,16 @@ HttpPorts::HttpPorts(const HttpLimits& limits, const HttpHandler* handler, int d
 
 HttpPorts::~HttpPorts() { Stop(std::chrono::system_clock::now()); }
 
-StatusOr<std::vector<int>> HttpPorts::Listen(const std::vector<Url>& urls, bool are_client_ports) {
+StatusOr<std::vector<int>> HttpPorts::Listen(const std::vector<Url>& urls) {
   if (urls.empty()) return std::vector<int>();
   Port port;
   RAFTKV_ASSIGN_OR_RETURN(port.acceptor,
                           ConnectionAcceptor::Listen(urls, &connections_, {certificates_}));
-  port.http2 = std::make_unique<MethodServer>(
-      no_methods_, server_.loop(), /*message_bytes_max=*/0, server_.TakeHttp2(are_client_ports),
-      MethodServer::kStallMax, http2_connections_max_, &http2_buffers_);
+  port.http2 = std::make_unique<MethodServer>(no_methods_, server_.loop(), /*message_bytes_max=*/0,
+                                              server_.TakeHttp2(), MethodServer::kStallMax,
+                                              http2_connections_max_, &http2_buffers_);
   port.acceptor->ExpectNoGrpc();
-  port.acceptor->SetHttp1(std::bind_front(&HttpServer::Take, &server_, are_client_ports));
+  port.acceptor->SetHttp1(std::bind_front(&HttpServer::Take, &server_));
   port.acceptor->SetHttp2(std::bind_front(&MethodServer::Take, port.http2.get()));
   port.acceptor->Start();
   ports_.push_back(std::move(port));

@@ -24,7 +24,7 @@ class HttpPorts {
 
   // Serves HTTP/1 and HTTP/2 at `urls`, and returns their ports. Fails as ConnectionAcceptor::Listen
   // does.
-  StatusOr<std::vector<int>> Listen(const std::vector<Url>& urls, bool are_client_ports);
+  StatusOr<std::vector<int>> Listen(const std::vector<Url>& urls);
   HttpServer* server() { return &server_; }
 
   // Closes the ports, and stops the server (see HttpServer::Drain). Idempotent.

@@ -25,8 +25,7 @@ struct HttpOrigin {
   std::string address;           // as rpc::AddressOf returns it
   std::string certificate_name;  // the common name in its certificate; empty: none
   bool is_tls = false;
-  bool at_client_port = false;  // the port is one that etcd has too
-  uint64_t connection = 0;      // its number
+  uint64_t connection = 0;  // its number
   std::shared_ptr<ClientConnection> client;
 
   // Returns whose share a request uses until its user is known.

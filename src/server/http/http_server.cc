@@ -18,18 +18,17 @@ HttpServer::HttpServer(const HttpLimits& limits, const HttpHandler* handler)
 
 HttpServer::~HttpServer() { Stop(); }
 
-void HttpServer::Take(bool at_client_port, rpc::Accepted accepted) {
+void HttpServer::Take(rpc::Accepted accepted) {
   std::lock_guard lock(mutex_);
   if (is_draining_) {
     rpc::CloseAccepted(accepted.socket, accepted.slot.get());
     return;
   }
-  resources_.loop.Post([this, at_client_port, accepted = std::move(accepted)]() mutable {
-    Add(std::move(accepted), at_client_port);
-  });
+  resources_.loop.Post(
+      [this, accepted = std::move(accepted)]() mutable { Add(std::move(accepted)); });
 }
 
-void HttpServer::Add(rpc::Accepted accepted, bool at_client_port) {
+void HttpServer::Add(rpc::Accepted accepted) {
   rpc::Slot* const slot = accepted.slot.get();
   if (!AdmitAtPort(clients_.connections(), resources_.limits.connections, slot,
                    [this] { return clients_.MakeRoom(); })) {
@@ -38,7 +37,6 @@ void HttpServer::Add(rpc::Accepted accepted, bool at_client_port) {
   HttpOrigin origin{.address = rpc::AddressOf(accepted.socket),
                     .certificate_name = accepted.bytes->PeerName(),
                     .is_tls = accepted.is_tls,
-                    .at_client_port = at_client_port,
                     .connection = ~connections_made_++};  // those of HTTP/2 count up from 1
   origin.client = std::make_shared<ClientConnection>(origin.connection, origin.address,
                                                      origin.certificate_name);
@@ -49,14 +47,12 @@ void HttpServer::Add(rpc::Accepted accepted, bool at_client_port) {
   connection->Start();
 }
 
-TakePlainRequest HttpServer::TakeHttp2(bool at_client_port) {
-  return [this, at_client_port](rpc::EventLoop* loop, rpc::Stream* stream,
-                                const rpc::Caller& caller) {
+TakePlainRequest HttpServer::TakeHttp2() {
+  return [this](rpc::EventLoop* loop, rpc::Stream* stream, const rpc::Caller& caller) {
     return std::make_shared<Http2Request>(&resources_, &clients_, loop, stream,
                                           HttpOrigin{.address = caller.address,
                                                      .certificate_name = caller.certificate_name,
                                                      .is_tls = caller.is_tls,
-                                                     .at_client_port = at_client_port,
                                                      .connection = caller.connection,
                                                      .client = ConnectionOf(caller)});
   };

@@ -26,10 +26,10 @@ class HttpServer {
   ~HttpServer();  // Stops at once.
 
   // Serves a connection of HTTP/1.
-  void Take(bool at_client_port, rpc::Accepted accepted);
+  void Take(rpc::Accepted accepted);
   // Returns the function that serves requests of HTTP/2. Their connections must be closed before
   // this object is destroyed.
-  TakePlainRequest TakeHttp2(bool at_client_port);
+  TakePlainRequest TakeHttp2();
   // Returns the server's own loop, which may serve connections of HTTP/2 until Stop.
   rpc::EventLoop* loop() { return &resources_.loop; }
 
@@ -40,7 +40,7 @@ class HttpServer {
   void Stop();
 
  private:
-  void Add(rpc::Accepted accepted, bool at_client_port);
+  void Add(rpc::Accepted accepted);
 
   HttpResources resources_;
   HttpClients clients_;

@@ -79,9 +79,8 @@ Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* ev
   RAFTKV_ASSIGN_OR_RETURN(
       client_api_, ClientApi::Start(options_, member_->memory(), for_clients, api_->methods(),
                                     client_loops, &client_connections_,
-                                    std::bind_front(&HttpServer::Take, http_api_->server(),
-                                                    /*at_client_port=*/true),
-                                    http_api_->server()->TakeHttp2(/*at_client_port=*/true)));
+                                    std::bind_front(&HttpServer::Take, http_api_->server()),
+                                    http_api_->server()->TakeHttp2()));
   metrics_->Add([clients = client_api_.get()](Metrics* out) {
     out->SetCounter("raftkv_grpc_received_bytes_total", "Bytes of gRPC messages from clients",
                     clients->Bytes(&rpc::Traffic::received));

@@ -39,7 +39,7 @@ RestoreReport::RestoreReport(const ServerOptions& options,
     : probes_(std::make_unique<StartingProbes>()),
       // The restored tables may take most descriptors, so only the number of connections is limited.
       ports_({.connections = 16}, probes_.get(), /*descriptors_end=*/INT32_MAX, certificates) {
-  const auto listening = ports_.Listen(options.listen_metrics_urls, /*are_client_ports=*/false);
+  const auto listening = ports_.Listen(options.listen_metrics_urls);
   if (!listening.ok()) LogWarning("--listen-metrics-urls: {}", listening.status().message());
   teller_ = std::jthread([this](const std::stop_token& stop) {
     for (int seconds = 1; !WaitForStop(stop, std::chrono::seconds(1)); ++seconds)

@@ -15,8 +15,6 @@ namespace {
 void WarnOfPlainUrls(const ServerOptions& options) {
   std::vector<Url> urls = options.listen_client_urls;
   urls.insert(urls.end(), options.listen_http_urls.begin(), options.listen_http_urls.end());
-  urls.insert(urls.end(), options.listen_client_http_urls.begin(),
-              options.listen_client_http_urls.end());
   const auto plain = std::ranges::find_if_not(urls, &Url::is_https);
   if (plain != urls.end() && options.client_tls.has_certificate()) {
     LogWarning(

@@ -56,8 +56,7 @@ Status MakeSelfSignedCertificates(const ServerOptions& options) {
   if (options.client_auto_tls) {
     RAFTKV_RETURN_IF_ERROR(MakeForPort(options, options.client_tls,
                                        {&options.listen_client_urls, &options.advertise_client_urls,
-                                        &options.listen_client_http_urls, &options.listen_http_urls,
-                                        &options.listen_metrics_urls}));
+                                        &options.listen_http_urls, &options.listen_metrics_urls}));
   }
   if (!options.peer_auto_tls) return Status::Ok();
   return MakeForPort(options, options.peer_tls,

@@ -28,8 +28,6 @@ std::string DescribeExposure(const ServerOptions& options, bool needs_login) {
   std::vector<Url> client_urls = options.listen_client_urls;
   client_urls.insert(client_urls.end(), options.listen_http_urls.begin(),
                      options.listen_http_urls.end());
-  client_urls.insert(client_urls.end(), options.listen_client_http_urls.begin(),
-                     options.listen_client_http_urls.end());
   const auto admits_all = [](const tls::TlsConfig& tls) {
     return [&tls](const Url& url) { return !url.is_https || !tls.demands_certificates(); };
   };

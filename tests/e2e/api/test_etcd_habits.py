@@ -1,7 +1,6 @@
 """raftkvd in etcd's place: started with its flags and variables, probed, monitored, and called by the
 pages of a web site."""
 
-import json
 import socket
 import subprocess
 
@@ -167,9 +166,7 @@ def test_probes_say_which_check_failed(make_cluster):
         "[-]linearizable_read failed: etcdserver: no leader"]
     at_client_port = ask(node, "/readyz", method="GET")
     assert (at_client_port.status, at_client_port.body) == (503, body)
-    # At the HTTP port it is an error of the REST API.
-    status, error = node.http_get("/readyz")
-    assert (status, json.loads(error)) == (503, {"error": {"code": "not_ready", "message": body.decode()}})
+    assert node.http_get("/readyz") == (503, body)
     assert node.http_get("/readyz/linearizable_read")[0] == 503
     assert node.http_get("/readyz/serializable_read")[0] == 200
     assert node.http_get("/readyz?exclude=non_learner&exclude=linearizable_read")[0] == 200

@@ -212,28 +212,17 @@ def test_every_released_interface_is_still_offered(tmp_path):
     assert not gone, "released, but not offered any more:\n" + "\n".join(gone)
 
 
-@pytest.mark.parametrize("form", ["flag", "key"])
-def test_client_threads_is_accepted_with_one_warning(form, make_cluster, tmp_path):
-    (node,) = make_cluster(1).nodes
-    config = tmp_path / "config.toml"
-    config.write_text("client-threads = 2\n")
-    node.start(**({"client_threads": 2} if form == "flag" else {"config_file": config})).wait_ready()
-    node.wait_for_log("--client-threads has no effect")
-    assert node.log_text().count("--client-threads has no effect") == 1
-
-
 # Starts raftkvd with the given flags, and prints what comes of a put at each port and whom the members list names.
 _TRY_PORTS = """
 import fcntl, json, socket, struct, subprocess, sys, time, urllib.request
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 fcntl.ioctl(socket.socket(), SIOCSIFFLAGS, struct.pack("16sH14x", b"lo", IFF_UP))
-other_program = socket.create_server(("127.0.0.1", 2381)) if sys.argv[1] == "taken" else None
-node = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *sys.argv[2:]])
+node = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *sys.argv[1:]])
 
-def ask(port, path, body=None, timeout=10):
+def ask(port, path, body=None):
     try:
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        return opener.open(f"http://127.0.0.1:{port}{path}", body, timeout).read().decode()
+        return opener.open(f"http://127.0.0.1:{port}{path}", body, 10).read().decode()
     except OSError:
         return None
 
@@ -241,28 +230,26 @@ while node.poll() is None and not ask(2379, "/readyz"):
     time.sleep(0.02)
 while node.poll() is None and "clientURLs" not in (ask(2379, "/v3/cluster/member/list", b"{}") or ""):
     time.sleep(0.02)
-print(json.dumps({"2379": ask(2379, "/readyz"), "2381": ask(2381, "/readyz", timeout=0.2 if other_program else 10),
+print(json.dumps({"2379": ask(2379, "/readyz"), "2381": ask(2381, "/readyz"),
                   "members": ask(2379, "/v3/cluster/member/list", b"{}")}))
 node.kill()
 node.wait()
 """
 
 
-def try_ports(directory, *flags, port_2381="free"):
+def try_ports(directory, *flags):
     """Runs a node in a network of its own, where the default ports are nobody else's."""
     unshare = ["unshare", "--map-root-user", "--net"]
     if subprocess.run([*unshare, "true"], capture_output=True, check=False).returncode != 0:
         pytest.skip("this user may not make a network namespace")
-    done = subprocess.run([*unshare, sys.executable, "-c", _TRY_PORTS, port_2381, BIN_DIR / "raftkvd", *flags],
+    done = subprocess.run([*unshare, sys.executable, "-c", _TRY_PORTS, BIN_DIR / "raftkvd", *flags],
                           cwd=directory, stdout=subprocess.PIPE, timeout=40, check=True)
     return json.loads(done.stdout)
 
 
-@pytest.mark.parametrize("flags, port_2381, answer", [
-    ((), "free", "ok\n"), ((), "taken", None), (("--listen-http-urls=none",), "free", None)])
-def test_http_is_served_at_port_2381_if_that_is_free(flags, port_2381, answer, tmp_path):
-    found = try_ports(tmp_path, *flags, port_2381=port_2381)
-    assert (found["2379"], found["2381"]) == ("ok\n", answer)
+def test_no_port_for_http_is_opened_unasked(tmp_path):
+    found = try_ports(tmp_path)
+    assert (found["2379"], found["2381"]) == ("ok\n", None)
 
 
 def test_a_node_starts_that_listens_at_every_address_and_advertises_none(tmp_path):

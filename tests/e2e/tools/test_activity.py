@@ -88,7 +88,7 @@ def test_a_slow_put_names_its_sender_and_the_disk(make_cluster):
 
 @pytest.mark.parametrize("flags, is_slow", [
     ({"warning_unary_request_duration": "1ns"}, True),
-    ({"experimental_warning_apply_duration": "1ns", "warning_unary_request_duration": "never"}, True),
+    ({"experimental_warning_apply_duration": "1ns", "warning_unary_request_duration": "0"}, True),
     ({"warning_apply_duration": "1h", "experimental_warning_apply_duration": "1ns",
       "warning_unary_request_duration": "1h"}, False)])
 def test_etcds_flags_say_what_is_slow(make_cluster, flags, is_slow):

@@ -118,7 +118,6 @@ def test_help_has_topics_and_leaves_nothing_out():
     assert topic_of("raftkvctl", "version") == "Other"
     text = " ".join(run("raftkvd --help").stdout.split())
     assert "--heartbeat-interval NUMBER=100 Milliseconds between a leader's heartbeats. From 1 to 60000" in text
-    assert "--client-threads" not in text
 
 
 def test_members_go_by_name_or_by_either_form_of_their_id(three):
