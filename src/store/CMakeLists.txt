@@ -4,7 +4,7 @@ raftkv_library(raftkv_engine
     files/blob_file_system.cc files/database_copy.cc files/manifest_file_system.cc
     files/blob_file.cc files/engine_files.cc files/manifest_check.cc files/manifest_file.cc files/rocksdb_status.cc
     files/table_file_system.cc files/wal_file_scan.cc files/wal_file_system.cc files/wal_format.cc
-    files/wal_presence.cc files/wal_scanner.cc
+    files/manifest_edit.cc files/wal_presence.cc files/wal_scanner.cc
     engine/added_tables.cc engine/directory_lock.cc engine/engine.cc engine/engine_kv.cc engine/engine_options.cc
     engine/identity_codec.cc engine/info_log.cc engine/iterator.cc engine/kv_prefix.cc
     engine/state_size.cc merges/merge_executor.cc merges/merge_planner.cc

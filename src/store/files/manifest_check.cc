@@ -6,12 +6,11 @@
 #include <set>
 #include <string_view>
 
-#include "common/coding.h"
 #include "common/crc32c.h"
 #include "common/errors/remedies.h"
 #include "common/mutation.h"
 #include "store/files/engine_files.h"
-#include "store/files/manifest_file.h"
+#include "store/files/manifest_edit.h"
 #include "store/files/wal_format.h"
 
 namespace raftkv::store {
@@ -71,27 +70,6 @@ bool HasUnwrittenSector(std::string_view file, uint64_t offset) {
   return false;
 }
 
-// Holds two of the numbers with which a record begins (RocksDB's db/version_edit.h); 0 if it lacks one.
-struct EditNumbers {
-  uint64_t next_file = 0;
-  uint64_t oldest_wal = 0;
-};
-
-EditNumbers NumbersOf(std::string_view rest) {
-  enum : uint64_t { kWal = 2, kNextFile = 3, kPreviousWal = 9, kOldestWal = 10, kLastFamily = 203 };
-  EditNumbers numbers;
-  for (uint64_t tag = 0, value = 0; ConsumeVarint(&rest, &tag) && ConsumeVarint(&rest, &value);) {
-    if (tag == kNextFile) {
-      numbers.next_file = value;
-    } else if (tag == kOldestWal) {
-      numbers.oldest_wal = value;
-    } else if (tag != kWal && tag != kPreviousWal && tag != kLastFamily) {
-      break;
-    }
-  }
-  return numbers;
-}
-
 // One append may hold several records. These name the same next file.
 bool IsRestOfOneAppend(const ManifestFile& manifest, uint64_t offset) {
   std::set<uint64_t> next_files;
@@ -99,7 +77,7 @@ bool IsRestOfOneAppend(const ManifestFile& manifest, uint64_t offset) {
     const uint64_t in_block = *found % kWalBlockBytes;
     const WalChunk chunk =
         ReadWalChunk(Block(manifest.bytes, *found - in_block), in_block, manifest.number);
-    const uint64_t next = NumbersOf(chunk.payload).next_file;
+    const uint64_t next = DecodeManifestEdit(chunk.payload).next_file;
     if (chunk.type == WalChunkType::kFull && next != 0) next_files.insert(next);
     if (next_files.size() > 1) return false;
     offset = *found + chunk.bytes - 1;
@@ -109,22 +87,17 @@ bool IsRestOfOneAppend(const ManifestFile& manifest, uint64_t offset) {
 
 // Returns whether the oldest WAL file that the intact records need is still there.
 bool HasOldestWal(const ManifestFile& manifest, rocksdb::Env* env) {
-  EditNumbers needed;
-  std::string record;
-  (void)WalkChunks(manifest, [&](const WalChunk& chunk) {
-    record.append(chunk.payload);
-    if (chunk.type != WalChunkType::kFull && chunk.type != WalChunkType::kLast) return;
-    const EditNumbers numbers = NumbersOf(record);
-    record.clear();
-    if (numbers.oldest_wal > needed.oldest_wal) needed = numbers;
-    if (needed.next_file == 0) needed.next_file = numbers.next_file;
+  uint64_t oldest_wal = 0;
+  uint64_t next_file = 0;  // the first that is named together with it, or later
+  WalkEdits(manifest, [&](const ManifestEdit& edit) {
+    if (edit.oldest_wal > oldest_wal || next_file == 0) next_file = edit.next_file;
+    oldest_wal = std::max(oldest_wal, edit.oldest_wal);
   });
   // A flush names the file itself. A start, which also begins a new MANIFEST, names a lower bound.
-  const uint64_t end =
-      needed.oldest_wal > manifest.number ? needed.oldest_wal + 1 : needed.next_file;
+  const uint64_t end = oldest_wal > manifest.number ? oldest_wal + 1 : next_file;
   const auto files = WalFiles(std::filesystem::path(manifest.path).parent_path(), env);
   return files.ok() && std::ranges::any_of(*files, [&](const WalFile& file) {
-           return file.number >= needed.oldest_wal && file.number < end;
+           return file.number >= oldest_wal && file.number < end;
          });
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/rng.h"
 #include "store/files/blob_file.h"
+#include "store/files/engine_files.h"
 #include "tools/dump/dump_fixture.h"
 #include "tools/dump/new_node.h"
 
@@ -84,6 +85,17 @@ TEST_F(DumpLargeValuesTest, FilesListsThem) {
   EXPECT_EQ(files[0]["values"], 2);
   EXPECT_EQ(files[0]["state"], "readable");
   EXPECT_EQ(files[1]["bytes"], fs::file_size(NewestBlobFile()));
+}
+
+TEST_F(DumpLargeValuesTest, VerifyNoticesThatTheWalFilesAreGone) {
+  node_->Open();
+  Apply({Put(14, 3, "lost", "1")});
+  Crash();
+  const auto files = store::WalFiles(directory_ + "/db");
+  for (const store::WalFile& file : files.value()) fs::remove(file.path);
+  const ProgramResult result = Dump({"verify"});
+  EXPECT_EQ(result.exit_code, kExitProblems);
+  EXPECT_THAT(result.out, HasSubstr("a WAL file is missing in "));
 }
 
 TEST_F(DumpLargeValuesTest, ADamagedValueIsFound) {

@@ -8,6 +8,7 @@
 #include "store/engine/engine_options.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_check.h"
+#include "store/files/manifest_edit.h"
 #include "tools/dump/remains/chunked_file.h"
 #include "tools/dump/remains/table_block.h"
 
@@ -16,136 +17,34 @@ namespace {
 
 constexpr std::string_view kManifestPrefix = "MANIFEST-";
 
-// Applies one record. RocksDB's db/version_edit.h has the format.
-class EditReader {
- public:
-  explicit EditReader(std::string_view record) : rest_(record) {}
-
-  // Returns false if the record is malformed.
-  bool Apply(std::map<uint64_t, std::string>* families, DamagedManifest* manifest) {
-    while (is_valid_ && !rest_.empty()) ReadField(manifest);
-    if (!added_family_.empty()) (*families)[family_] = added_family_;
-    const std::string& name = (*families)[family_];
-    for (auto& [number, table] : added_) {
-      table.family = name;
-      manifest->tables[number] = table;
-      manifest->removed_tables.erase(number);
-    }
-    if (drops_family_) {
-      std::erase_if(manifest->tables, [&](const auto& each) {
-        if (each.second.family == name) manifest->removed_tables.insert(each.first);
-        return each.second.family == name;
-      });
-      manifest->blob_values.clear();  // the new family has none yet
-    }
-    return is_valid_;
+void ApplyEdit(const store::ManifestEdit& edit, std::map<uint64_t, std::string>* families,
+               DamagedManifest* manifest) {
+  std::string& family = (*families)[edit.family];
+  if (!edit.added_family.empty()) family = edit.added_family;
+  manifest->newest_wal = std::max(manifest->newest_wal, edit.wal);
+  for (const auto& [file, values] : edit.blobs) manifest->blob_values[file] += values;
+  for (const uint64_t number : edit.removed_tables) {
+    manifest->tables.erase(number);
+    manifest->removed_tables.insert(number);
   }
-
- private:
-  enum Field : uint64_t {
-    kComparator = 1,
-    kWal = 2,
-    kNextFile = 3,
-    kLastSequence = 4,
-    kRemovedTable = 6,
-    kPreviousWal = 9,
-    kOldestWal = 10,
-    kAddedTable = 103,
-    kFamily = 200,
-    kAddedFamily = 201,
-    kDroppedFamily = 202,
-    kLastFamily = 203,
-    kAtomicGroup = 300,
-    kAddedBlobs = 400,
-    kBlobGarbage = 401,
-    kSkippable = 1 << 13,  // a bit of fields that begin with their length
-  };
-
-  void ReadField(DamagedManifest* manifest) {
-    switch (const uint64_t field = Number()) {
-      case kWal:
-        manifest->newest_wal = std::max(manifest->newest_wal, Number());
-        break;
-      case kNextFile:
-      case kLastSequence:
-      case kPreviousWal:
-      case kOldestWal:
-      case kLastFamily:
-      case kAtomicGroup:
-        Number();
-        break;
-      case kRemovedTable:
-        Number();  // its level
-        manifest->tables.erase(*manifest->removed_tables.insert(Number()).first);
-        break;
-      case kAddedTable:
-        ReadTable();
-        break;
-      case kFamily:
-        family_ = Number();
-        break;
-      case kAddedFamily:
-        added_family_ = String();
-        break;
-      case kDroppedFamily:
-        drops_family_ = true;
-        break;
-      case kAddedBlobs:
-      case kBlobGarbage:
-        ReadBlobs(field == kAddedBlobs, manifest);
-        break;
-      default:
-        is_valid_ = is_valid_ && (field == kComparator || (field & kSkippable) != 0);
-        String();
-    }
+  for (const store::ManifestEdit::Table& table : edit.added_tables) {
+    manifest->tables[table.number] = {.name = "",
+                                      .family = family,
+                                      .level = table.level,
+                                      .bytes = table.bytes,
+                                      .smallest = std::string(InternalKey::Of(table.smallest).key),
+                                      .largest = std::string(InternalKey::Of(table.largest).key),
+                                      .smallest_sequence = table.smallest_sequence,
+                                      .largest_sequence = table.largest_sequence};
+    manifest->removed_tables.erase(table.number);
   }
-
-  void ReadTable() {
-    const auto level = static_cast<int>(Number());
-    ListedTable& table = added_[Number()];
-    table.level = level;
-    table.bytes = Number();
-    table.smallest = InternalKey::Of(String()).key;
-    table.largest = InternalKey::Of(String()).key;
-    table.smallest_sequence = Number();
-    table.largest_sequence = Number();
-    SkipOptionalFields(/*end=*/1);
-  }
-
-  void ReadBlobs(bool are_added, DamagedManifest* manifest) {
-    int64_t& values = manifest->blob_values[Number()];
-    values += static_cast<int64_t>(Number()) * (are_added ? 1 : -1);
-    Number();  // their bytes
-    if (are_added) {
-      String();  // the method and the value of the file's checksum
-      String();
-    }
-    SkipOptionalFields(/*end=*/0);
-  }
-
-  void SkipOptionalFields(uint64_t end) {
-    while (Number() != end && is_valid_) String();
-  }
-
-  uint64_t Number() {
-    uint64_t number = 0;
-    is_valid_ = is_valid_ && ConsumeVarint(&rest_, &number);
-    return number;
-  }
-
-  std::string_view String() {
-    std::string_view bytes;
-    is_valid_ = is_valid_ && ConsumeLengthPrefixed(&rest_, &bytes);
-    return bytes;
-  }
-
-  std::string_view rest_;
-  bool is_valid_ = true;
-  uint64_t family_ = 0;
-  std::string added_family_;
-  bool drops_family_ = false;
-  std::map<uint64_t, ListedTable> added_;
-};
+  if (!edit.drops_family) return;
+  std::erase_if(manifest->tables, [&](const auto& each) {
+    if (each.second.family == family) manifest->removed_tables.insert(each.first);
+    return each.second.family == family;
+  });
+  manifest->blob_values.clear();  // the new family has none yet
+}
 
 // Returns the MANIFEST that CURRENT names, or else the newest.
 std::string ChooseManifest(const std::string& db_path, DamagedManifest* manifest) {
@@ -183,7 +82,9 @@ StatusOr<DamagedManifest> ReadDamagedManifest(const std::string& db_path) {
   RAFTKV_RETURN_IF_ERROR(ReadChunkedFile(
       db_path + "/" + name,
       [&](std::string_view record) {
-        is_whole = EditReader(record).Apply(&families, &manifest) && is_whole;
+        const store::ManifestEdit edit = store::DecodeManifestEdit(record);
+        ApplyEdit(edit, &families, &manifest);
+        is_whole = is_whole && edit.is_whole;
         return Status::Ok();
       },
       [&](uint64_t) { has_met_damage = true; }));
