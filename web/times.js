@@ -1,6 +1,6 @@
 // Finds the revision of a time, and the times of revisions.
 import {call} from "./api.js";
-import {formatMoment, parseMoment} from "./moment.js";
+import {formatMoment} from "./moment.js";
 
 const REVISIONS_PER_CALL = 1000;
 
@@ -11,11 +11,23 @@ export const ESTIMATE_NOTE = "The cluster's clocks were wrong around that time, 
 export const isRevision = text => /^\d+$/.test(text.trim());
 
 /**
+ * Has the node read a time, so that the page takes the same forms as the tools.
+ * @param {string} text
+ * @param {any} signal an AbortSignal
+ */
+async function parseTime(text, signal) {
+  const request = {text, time_zone: Intl.DateTimeFormat().resolvedOptions().timeZone};
+  return Number((await call("raftkv/parse-time", request, signal)).time_ms ?? 0);
+}
+
+/**
  * Returns the revision or the time that a user has typed, in a form whose meaning does not depend on
  * when and where it is read.
  * @param {string} text
+ * @param {any} signal an AbortSignal
  */
-export const fixedPoint = text => isRevision(text) ? text.trim() : formatMoment(parseMoment(text, Date.now()));
+export const fixedPoint = async (text, signal) =>
+  isRevision(text) ? text.trim() : formatMoment(await parseTime(text, signal));
 
 /**
  * @param {string} text a revision or a time
@@ -28,7 +40,7 @@ export async function findRevision(text, signal) {
     if (revision < 1 || !Number.isSafeInteger(revision)) throw new Error(`There is no revision ${text.trim()}.`);
     return {revision, isEstimate: false};
   }
-  const time = parseMoment(text, Date.now());
+  const time = await parseTime(text, signal);
   const found = await call("raftkv/at", {time_ms: time}, signal).catch(error => {
     if (error.message.startsWith("raftkv: ")) {
       error.message = `Can't go back to ${formatMoment(time)}: ${error.message.slice("raftkv: ".length)}.`;

@@ -169,7 +169,7 @@ export function askUndo(target, suggestion) {
 
   /** @param {Record<string, string>} values */
   async function begin(values) {
-    const point = fixedPoint(values.point);
+    const point = await fixedPoint(values.point, closed.signal);
     await compare(point).catch(error => {
       if (error instanceof TooLarge) {
         conclude(el("p", `This page undoes folders of up to ${KEYS_MAX.toLocaleString("en")} keys, and compares up to ` +

@@ -6,20 +6,15 @@
 
 #include <nlohmann/json.hpp>
 
+#include "common/formats/hex.h"
 #include "common/formats/saved_text.h"
+#include "common/utf8.h"
 
 namespace raftkv::check {
 namespace {
 
 using nlohmann::json;
 using nlohmann::ordered_json;
-
-int HexDigit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
 
 // Reads the fields of one JSON object. The first thing that is wrong is kept; what comes after it
 // returns defaults.
@@ -40,14 +35,7 @@ class Fields {
     if (field->is_string()) return field->get<std::string>();
     if (field->is_object() && field->size() == 1 && field->contains("hex") &&
         field->at("hex").is_string()) {
-      const std::string digits = field->at("hex").get<std::string>();
-      std::string bytes;
-      for (size_t i = 0; i + 1 < digits.size(); i += 2) {
-        const int high = HexDigit(digits[i]), low = HexDigit(digits[i + 1]);
-        if (high < 0 || low < 0) break;
-        bytes.push_back(static_cast<char>(high << 4 | low));
-      }
-      if (bytes.size() * 2 == digits.size()) return bytes;
+      if (auto bytes = FromHex(field->at("hex").get<std::string>())) return *std::move(bytes);
     }
     Fail("is neither a string nor {\"hex\": \"...\"}", name);
     return "";
@@ -240,22 +228,9 @@ void RefuseOtherFields(const std::string& kind, Fields* fields) {
   fields->RefuseOthers(known);
 }
 
-bool IsUtf8(const std::string& bytes) {
-  // The library's own check, so that what is written as text can be read again.
-  try {
-    (void)json(bytes).dump();
-    return true;
-  } catch (const json::type_error&) {
-    return false;
-  }
-}
-
 ordered_json ToJson(const std::string& bytes) {
   if (IsUtf8(bytes)) return bytes;
-  constexpr char kDigits[] = "0123456789abcdef";
-  std::string hex;
-  for (const unsigned char c : bytes) hex += {kDigits[c >> 4], kDigits[c & 15]};
-  return {{"hex", hex}};
+  return {{"hex", Hex(bytes)}};
 }
 
 ordered_json ToJson(const Value& value) { return value ? ToJson(*value) : ordered_json(nullptr); }

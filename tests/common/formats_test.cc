@@ -6,11 +6,13 @@
 #include <vector>
 
 #include "common/formats/base64.h"
+#include "common/formats/hex.h"
 #include "common/formats/quantities.h"
 #include "common/formats/saved_text.h"
 #include "common/formats/terminal.h"
 #include "common/log_pause.h"
 #include "common/url.h"
+#include "common/utf8.h"
 
 namespace raftkv {
 namespace {
@@ -19,15 +21,17 @@ using namespace std::chrono_literals;
 using namespace std::string_literals;
 using Texts = std::vector<std::string>;
 
-TEST(Quantities, DurationsAreGos) {
+TEST(Quantities, Durations) {
   EXPECT_EQ(ParseDuration("1h0m0s"), 1h);
   EXPECT_EQ(ParseDuration("1m30s"), 90s);
   EXPECT_EQ(ParseDuration(" 1.5s\r"), 1500ms);
   EXPECT_EQ(ParseDuration("250\u00b5s"), 250us);
-  EXPECT_EQ(ParseDuration("1e3s"), 1000s);
+  EXPECT_EQ(ParseDuration("1w1.5d"), 204h);
+  EXPECT_EQ(ParseDuration("1 Hour 30 min"), 90min);
   EXPECT_EQ(ParseDuration("0"), 0s);
-  EXPECT_EQ(ParseDuration("1e300s"), 250 * 365 * 24h);
-  for (const char* bad : {"", "5", "s", "-1s", "5 s", "5s1", "inf", "nans", "1d", "1,5s"}) {
+  EXPECT_EQ(ParseDuration("99999999999999d"), 250 * 365 * 24h);
+  for (const char* bad :
+       {"", "5", "s", "-1s", "5s1", "inf", "nans", "1M", "1,5s", "1e3s", "1.2.3s", "1s,sec"}) {
     EXPECT_FALSE(ParseDuration(bad)) << bad;
   }
 }
@@ -70,6 +74,14 @@ TEST(Base64, TakesWhatProgramsWriteButATokenHasOneSpelling) {
     EXPECT_FALSE(FromBase64Url(bad)) << bad;
 }
 
+TEST(Hex, TakesEitherCaseAndNothingElse) {
+  EXPECT_EQ(Hex("\0\xfa"s), "00fa");
+  EXPECT_EQ(FromHex("00Fa"), "\0\xfa"s);
+  EXPECT_EQ(FromHex(""), "");
+  for (const std::string& bad : {"a"s, "0x"s, "a "s, "+1"s, "a\0"s})
+    EXPECT_FALSE(FromHex(bad)) << bad;
+}
+
 Texts LinesOf(const std::string& saved) {
   std::istringstream in(saved);
   LineReader reader(&in);
@@ -90,6 +102,12 @@ TEST(SavedText, AllWaysToSaveItGiveTheSameLines) {
   }
   EXPECT_EQ(LinesOf("a\rb\nc"), (Texts{"a\rb", "c"}));
   EXPECT_EQ(LinesOf(""), Texts());
+}
+
+TEST(SavedText, HalfACharacterIsNotHidden) {
+  for (const std::string& saved : {"\xff\xfez\0\x3d\xd8"s, "\xff\xfe\0\xdez\0"s, "\xff\xfez\0z"s}) {
+    EXPECT_FALSE(IsUtf8(NormalizeText(saved))) << testing::PrintToString(saved);
+  }
 }
 
 TEST(Terminal, ControlsAreShownAndTextStays) {

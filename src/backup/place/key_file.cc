@@ -2,13 +2,13 @@
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_split.h>
-#include <openssl/crypto.h>
 
 #include <algorithm>
 #include <optional>
 
 #include "backup/place/settings.h"
 #include "common/formats/base64.h"
+#include "common/formats/hex.h"
 #include "common/formats/saved_text.h"
 
 namespace raftkv::backup {
@@ -34,16 +34,7 @@ std::string KeyTextIn(const std::string& saved) {
 
 // Returns nothing for a text that is neither hex nor base64, such as a passphrase.
 std::optional<std::string> DecodeKey(const std::string& text) {
-  if (!std::ranges::all_of(text, absl::ascii_isxdigit)) return FromBase64(text);
-  if (text.size() % 2 != 0) return std::nullopt;
-  // Abseil's decoder has another form in each of Debian's releases.
-  std::string key(text.size() / 2, '\0');
-  size_t bytes = 0;
-  if (OPENSSL_hexstr2buf_ex(reinterpret_cast<unsigned char*>(key.data()), key.size(), &bytes,
-                            text.c_str(), '\0') != 1) {
-    return std::nullopt;
-  }
-  return key;
+  return std::ranges::all_of(text, absl::ascii_isxdigit) ? FromHex(text) : FromBase64(text);
 }
 
 }  // namespace

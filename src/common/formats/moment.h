@@ -13,23 +13,22 @@ namespace raftkv {
 int64_t NowMs();
 
 // Parses a time in the past, such as "2027-01-05 14:03", "2027-01-05T13:03:07.5Z", "14:03",
-// "yesterday 14:03", "1h30m ago", "2 days ago", "@1799154180" or "now". A time without a zone is
-// local. Returns kInvalidArgument, and says what to write instead, if the text is no time, could
-// mean two, or lies in the future. tests/testdata/pasted_times.txt has more forms.
-StatusOr<int64_t> ParseMoment(std::string_view text, int64_t now_ms);
+// "yesterday 14:03", "2 days ago", "1h30m" (ago), "@1799154180" or "now". A time without a zone is in
+// `local_zone`, such as "Europe/Berlin", or else in the machine's. Returns kInvalidArgument, and says
+// what to write instead, if the text is no time, could mean two, or lies in the future.
+// tests/testdata/pasted_times.txt has more forms.
+StatusOr<int64_t> ParseMoment(std::string_view text, int64_t now_ms,
+                              std::string_view local_zone = {});
 
-// With neither field, it is the newest state.
 struct PastPoint {
   std::optional<int64_t> time_ms = {};
   std::optional<int64_t> revision = {};
 
+  bool is_newest() const { return !time_ms && !revision; }
   bool operator==(const PastPoint&) const = default;
 };
-// Parses a revision, a time, or "latest".
+// Parses a revision or a time, which may begin with "revision:" or "time:", or the word "latest".
 StatusOr<PastPoint> ParsePastPoint(std::string_view text, int64_t now_ms);
-
-// Parses a duration such as "1h30m", "7d" or "90 minutes".
-std::optional<int64_t> ParseSpanMs(std::string_view text);
 
 // Return a text such as "2027-01-05 14:03:07.500 +01:00", which ParseMoment reads.
 std::string FormatMoment(int64_t time_ms);

@@ -1,7 +1,6 @@
 #include "common/formats/quantities.h"
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/str_replace.h>
 #include <absl/time/time.h>
 #include <fmt/core.h>
 
@@ -34,30 +33,50 @@ bool IsPlainNumber(const std::string& text) {
 }
 
 std::string NoDuration(const std::string& text) {
-  // Whoever wrote 1M for a month must not be led to write 1m.
-  const bool may_be_long =
-      text.find_first_of("MdDwWyY") != std::string::npos || text.contains("mo");
-  return "'" + text + "' is no duration; write it like 5s, 500ms or 1m30s" +
-         (may_be_long ? " (m means minutes; 31 days are 744h)" : "");
+  return "'" + text + "' is no duration; write it like 500ms, 1m30s or 12h, and a month as 31d";
+}
+
+// Parses one number with its unit.
+std::optional<absl::Duration> ParseTerm(const std::string& number, const std::string& written) {
+  struct Unit {
+    std::string_view names;
+    const char* in_go;
+    int factor = 1;
+  };
+  static constexpr Unit kUnits[] = {{",ns,", "ns"},
+                                    {",us,\u00b5s,\u03bcs,", "us"},
+                                    {",ms,", "ms"},
+                                    {",s,sec,secs,second,seconds,", "s"},
+                                    {",m,min,mins,minute,minutes,", "m"},
+                                    {",h,hr,hrs,hour,hours,", "h"},
+                                    {",d,day,days,", "h", 24},
+                                    {",w,week,weeks,", "h", 7 * 24}};
+  if (written == "M" || written.contains(',')) return std::nullopt;
+  for (const Unit& unit : kUnits) {
+    if (!unit.names.contains("," + absl::AsciiStrToLower(written) + ",")) continue;
+    absl::Duration duration;
+    if (absl::ParseDuration(number + unit.in_go, &duration)) return duration * unit.factor;
+  }
+  return std::nullopt;
 }
 
 }  // namespace
 
 std::optional<std::chrono::nanoseconds> ParseDuration(std::string_view text) {
   constexpr absl::Duration kMax = absl::Hours(250 * 365 * 24);
-  if (text.contains('\0')) return std::nullopt;
-  // Go writes microseconds with the micro sign, and reads the Greek letter too.
-  std::string rest = absl::StrReplaceAll(Stripped(text), {{"\u00b5s", "us"}, {"\u03bcs", "us"}});
-  absl::Duration duration;
-  if (!absl::ParseDuration(rest, &duration)) {
-    // Abseil reads no exponent, as in 1e3s.
-    const std::optional<double> number = TakeNumber(&rest);
-    const bool is_unit = rest == "ms" || rest == "s" || rest == "m" || rest == "h";
-    if (!number || !is_unit || !absl::ParseDuration("1" + rest, &duration)) return std::nullopt;
-    duration *= *number;
-  }
-  if (duration < absl::ZeroDuration() || rest.ends_with("inf")) return std::nullopt;
-  return absl::ToChronoNanoseconds(std::min(duration, kMax));
+  constexpr char kDigits[] = "0123456789.";
+  std::string rest = Stripped(text);
+  if (rest == "0") return std::chrono::nanoseconds(0);
+  absl::Duration sum;
+  do {
+    const size_t unit = std::min(rest.find_first_not_of(kDigits), rest.size());
+    const size_t end = rest.find_first_of(kDigits, unit);
+    const auto term = ParseTerm(rest.substr(0, unit), Stripped(rest.substr(unit, end - unit)));
+    if (!term) return std::nullopt;
+    sum += *term;
+    rest.erase(0, end);
+  } while (!rest.empty());
+  return absl::ToChronoNanoseconds(std::min(sum, kMax));
 }
 
 std::optional<uint64_t> ParseSize(std::string_view text) {

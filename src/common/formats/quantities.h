@@ -9,8 +9,9 @@
 
 namespace raftkv {
 
-// Parses a duration as Go writes it, such as 500ms, 1.5h or 1h0m0s. Only 0 may lack its unit.
-// Returns nothing for other texts and for negative durations. More than 250 years count as 250.
+// Parses a duration as Go writes it, such as 500ms, 1.5h or 1h0m0s, or with days, weeks and words,
+// such as 7d or "90 minutes". Only 0 may lack its unit. Returns nothing for other texts, and for the
+// unit M, which may mean minutes or months. More than 250 years count as 250.
 std::optional<std::chrono::nanoseconds> ParseDuration(std::string_view text);
 
 // Parses a number of bytes, such as 4096, 256MiB, 256Mi or 1.5 GB. As in Kubernetes, units with an

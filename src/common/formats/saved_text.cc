@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <filesystem>
 #include <iterator>
 #include <string_view>
 #include <utility>
@@ -17,30 +18,21 @@ bool IsUtf16(std::string_view text) {
   return text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff");
 }
 
-void AppendUtf8(uint32_t code, std::string* out) {
-  constexpr uint32_t kLeads[] = {0x00, 0xc0, 0xe0, 0xf0};
-  const int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-  *out += static_cast<char>(kLeads[more] | code >> 6 * more);
-  for (int i = more - 1; i >= 0; --i) *out += static_cast<char>(0x80 | (code >> 6 * i & 0x3f));
-}
-
-// Half a character becomes invalid UTF-8, so that the damage stays visible.
-std::string FromUtf16(std::string_view text) {
+// Half a character leaves invalid UTF-8, so that the damage stays visible.
+std::string FromUtf16(const std::string& text) {
   const size_t high = text.front() == '\xfe' ? 0 : 1;
-  const auto unit_at = [&](size_t at) -> uint32_t {
-    return static_cast<uint8_t>(text[at + high]) << 8 | static_cast<uint8_t>(text[at + 1 - high]);
-  };
-  std::string out;
+  std::u16string units;
   for (size_t at = 2; at + 2 <= text.size(); at += 2) {
-    uint32_t code = unit_at(at);
-    if (code >> 10 == 0x36 && at + 4 <= text.size() && unit_at(at + 2) >> 10 == 0x37) {
-      at += 2;
-      code = 0x10000 + ((code & 0x3ff) << 10 | (unit_at(at) & 0x3ff));
-    }
-    AppendUtf8(code, &out);
+    units += static_cast<char16_t>(static_cast<uint8_t>(text[at + high]) << 8 |
+                                   static_cast<uint8_t>(text[at + 1 - high]));
   }
-  if (text.size() % 2 != 0) out += '\xff';
-  return out;
+  try {
+    // This is the standard library's only converter that is not deprecated. iconv would need
+    // glibc's modules at run time.
+    return std::filesystem::path(units).string() + (text.size() % 2 == 0 ? "" : "\xff");
+  } catch (const std::filesystem::filesystem_error&) {
+    return text;
+  }
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "common/formats/moment.h"
 #include "store/copy_applier.h"
 #include "store/mvcc/revision_clock.h"
 
@@ -100,6 +101,21 @@ void RevisionApi::Times(raftkvpb::TimesRequest request, const RequestContext& /*
   };
   path_->Read<raftkvpb::TimesResponse>(/*serializable=*/false,
                                        {.read = read, .done = std::move(done)});
+}
+
+void RevisionApi::ParseTime(raftkvpb::ParseTimeRequest request, const RequestContext& /*context*/,
+                            Done<raftkvpb::ParseTimeResponse> done) {
+  if (request.time_zone().empty()) request.set_time_zone("UTC");
+  const auto read = [this, asked = std::move(request)]() -> StatusOr<raftkvpb::ParseTimeResponse> {
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t time_ms,
+                            ParseMoment(asked.text(), NowMs(), asked.time_zone()));
+    raftkvpb::ParseTimeResponse response;
+    response.mutable_header()->set_revision(store_->revision());
+    response.set_time_ms(time_ms);
+    return response;
+  };
+  path_->Read<raftkvpb::ParseTimeResponse>(/*serializable=*/true,
+                                           {.read = read, .done = std::move(done)});
 }
 
 }  // namespace raftkv::server

@@ -27,6 +27,8 @@ class RevisionApi {
           Done<raftkvpb::AtResponse> done);
   void Times(raftkvpb::TimesRequest request, const RequestContext& context,
              Done<raftkvpb::TimesResponse> done);
+  void ParseTime(raftkvpb::ParseTimeRequest request, const RequestContext& context,
+                 Done<raftkvpb::ParseTimeResponse> done);
 
  private:
   RequestPath* const path_;

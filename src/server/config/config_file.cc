@@ -5,10 +5,12 @@
 
 #include <fstream>
 #include <utility>
+#include <vector>
 
 #include "backup/place/settings.h"
 #include "common/formats/saved_text.h"
 #include "server/config/etcd_yaml.h"
+#include "server/config/stray_spaces.h"
 #include "server/config/toml_file.h"
 
 namespace raftkv::server {
@@ -39,28 +41,54 @@ StatusOr<std::string> LoadConfigFile(const std::string& path) {
   return text;
 }
 
+// `line` is the one that has the setting, with its stray spaces.
+Status CheckWrittenValue(const std::string& line, const Setting& setting, bool is_yaml) {
+  std::string written = line.substr(line.find(is_yaml ? ':' : '=') + 1);
+  if (is_yaml && !written.starts_with(' ')) return Status::Ok();  // as written, it is no value
+  if (!setting.value.contains('#')) written = written.substr(0, written.find('#'));
+  absl::StripAsciiWhitespace(&written);
+  const bool has_stray_space = TrimStraySpaces(written) != written;
+  if (written.size() >= 2 && written.find_first_of("\"'") == 0 &&
+      written.back() == written.front()) {
+    written = written.substr(1, written.size() - 2);
+  }
+  const bool has_escape = !is_yaml && (written.contains('\\') || written.starts_with("\"\"") ||
+                                       written.starts_with("''"));
+  if (written == setting.value || (!has_stray_space && !has_escape)) return Status::Ok();
+  const Status status = CheckNoDataDependsOn(written, setting);
+  if (status.ok()) return status;
+  return InvalidArgument("line " + std::to_string(setting.line) + ": " + status.message());
+}
+
 }  // namespace
 
-StatusOr<Settings> ReadConfigText(std::string text, const KnownFlags& flags, StraySpaces spaces) {
+StatusOr<Settings> ReadConfigText(std::string text, const KnownFlags& flags) {
   text = NormalizeText(std::move(text));
   if (text.contains('\0')) {
     return InvalidArgument("it is not a text file; save it as UTF-8");
   }
-  if (spaces == StraySpaces::kIgnored) {
-    text = WithoutStraySpaces(text, IsYaml(backup::WithoutInvisibles(text)));
+  const bool is_yaml = IsYaml(backup::WithoutInvisibles(text));
+  const std::string clean = WithoutStraySpaces(text, is_yaml);
+  RAFTKV_ASSIGN_OR_RETURN(Settings settings,
+                          is_yaml ? ReadEtcdYaml(clean, flags) : ReadToml(clean, flags));
+  const std::vector<std::string> lines = absl::StrSplit(text, '\n');
+  for (const Setting& setting : settings.all) {
+    if (setting.line < 1 || setting.line > std::ssize(lines)) continue;
+    RAFTKV_RETURN_IF_ERROR(CheckWrittenValue(lines[setting.line - 1], setting, is_yaml));
   }
-  return IsYaml(text) ? ReadEtcdYaml(text, flags) : ReadToml(text, flags);
+  return settings;
 }
 
-StatusOr<Settings> ConfigFiles::Read(const std::string& path, const KnownFlags& flags,
-                                     StraySpaces spaces) {
-  if (!texts_.contains(path)) texts_.emplace(path, LoadConfigFile(path));
-  const StatusOr<std::string>& text = texts_.at(path);
-  if (!text.ok()) return text.status();
-  StatusOr<Settings> settings = ReadConfigText(*text, flags, spaces);
+StatusOr<Settings> ReadConfigFile(const std::string& path, const KnownFlags& flags) {
+  RAFTKV_ASSIGN_OR_RETURN(std::string text, LoadConfigFile(path));
+  StatusOr<Settings> settings = ReadConfigText(std::move(text), flags);
   if (!settings.ok()) return InvalidArgument(path + ": " + settings.status().message());
-  if (settings->all.empty())
-    settings->warnings.emplace_back("it sets nothing, so the defaults apply");
+  // A template has failed, or a write was cut off. With the defaults, the node would be a new cluster.
+  if (settings->all.empty()) {
+    return InvalidArgument(path +
+                           " is empty, or sets no flag; write the node's settings into it, or "
+                           "leave out --config-file");
+  }
   for (std::string& warning : settings->warnings) warning.insert(0, path + ": ");
   return settings;
 }

@@ -3,6 +3,8 @@
 #include <map>
 #include <string_view>
 
+#include "server/config/stray_spaces.h"
+
 namespace raftkv::server {
 namespace {
 
@@ -20,23 +22,19 @@ std::string FlagOf(std::string_view variable) {
 
 }  // namespace
 
-Environment ReadEnvironment(const KnownFlags& flags, const Settings& command_line,
-                            const char* const* variables, StraySpaces spaces) {
-  const auto read = [spaces](std::string_view written) {
-    const std::string text(written);
-    return spaces == StraySpaces::kIgnored ? TrimStraySpaces(text) : text;
-  };
-  std::map<std::string, std::string> values;  // by variable
+StatusOr<Environment> ReadEnvironment(const KnownFlags& flags, const Settings& command_line,
+                                      const char* const* variables) {
+  std::map<std::string, std::string> values;  // by variable, as they are written
   for (; variables != nullptr && *variables != nullptr; ++variables) {
     std::string_view variable(*variables);
     // A file of variables that was saved on Windows leaves it there.
     if (variable.ends_with('\r')) variable.remove_suffix(1);
     const size_t equals = variable.find('=');
     if (equals == std::string_view::npos) continue;
-    const std::string name = read(variable.substr(0, equals));
+    const std::string name = TrimStraySpaces(std::string(variable.substr(0, equals)));
     if (!name.starts_with(kPrefix)) continue;
-    const std::string value = read(variable.substr(equals + 1));
-    if (!value.empty()) values.emplace(name, value);
+    const std::string value(variable.substr(equals + 1));
+    if (!TrimStraySpaces(value).empty()) values.emplace(name, value);
   }
   const bool has_config =
       values.contains("ETCD_CONFIG_FILE") || command_line.Find(kConfigFile) != nullptr;
@@ -48,7 +46,9 @@ Environment ReadEnvironment(const KnownFlags& flags, const Settings& command_lin
     if (flag == flags.end() || (flag->second.is_command_line_only && !is_config)) {
       found.unknown.push_back(variable);
     } else if (command_line.Find(flag->second.name) == nullptr && (!has_config || is_config)) {
-      found.settings.all.push_back({flag->second.name, value});
+      const Setting setting{flag->second.name, TrimStraySpaces(value), variable};
+      if (setting.value != value) RAFTKV_RETURN_IF_ERROR(CheckNoDataDependsOn(value, setting));
+      found.settings.all.push_back(setting);
       found.used.push_back(variable);
     }
   }

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "server/config/settings.h"
-#include "server/config/stray_spaces.h"
 
 namespace raftkv::server {
 
@@ -18,7 +17,7 @@ struct Environment {
 // Returns the flags that `variables` set. `variables` are "NAME=value" and end with a null pointer;
 // null means none. A flag in `command_line` overrides its variable. As in etcd, empty variables are
 // ignored. If there is a config file, all variables except ETCD_CONFIG_FILE are ignored.
-Environment ReadEnvironment(const KnownFlags& flags, const Settings& command_line,
-                            const char* const* variables, StraySpaces spaces);
+StatusOr<Environment> ReadEnvironment(const KnownFlags& flags, const Settings& command_line,
+                                      const char* const* variables);
 
 }  // namespace raftkv::server

@@ -4,6 +4,7 @@
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_split.h>
 #include <fmt/core.h>
+#include <yaml-cpp/depthguard.h>
 #include <yaml-cpp/yaml.h>
 
 #include <map>
@@ -143,8 +144,14 @@ StatusOr<Settings> ReadEtcdYaml(const std::string& text, const KnownFlags& flags
     const size_t number = std::min<size_t>(std::max(error.mark.line, 0), lines.size() - 1);
     const std::string key(
         absl::StripAsciiWhitespace(lines[number].substr(0, lines[number].find(':'))));
-    return InvalidArgument(fmt::format("line {}: '{}' is not valid YAML ({})", number + 1,
-                                       key.substr(0, 100), error.msg));
+    std::string cause = error.msg;
+    if (lines[number].substr(0, lines[number].find_first_not_of(" \t")).find('\t') !=
+        std::string::npos) {
+      cause = "indent it with spaces, not with tabs";
+    }
+    if (dynamic_cast<const YAML::DeepRecursion*>(&error)) cause = "it is nested too deeply";
+    return InvalidArgument(
+        fmt::format("line {}: '{}' is not valid YAML ({})", number + 1, key.substr(0, 100), cause));
   }
 }
 

@@ -378,28 +378,18 @@ KnownFlags FlagsOf(const CLI::App& app) {
 
 // Returns the settings of all sources, with those that win last.
 StatusOr<Settings> MergeSources(const Settings& command_line, const Environment& environment,
-                                const KnownFlags& flags, StraySpaces spaces, ConfigFiles* files) {
+                                const KnownFlags& flags) {
   Settings merged = environment.settings;
   const Setting* file = command_line.Find("config-file");
   if (file == nullptr) file = environment.settings.Find("config-file");
   if (file != nullptr && !file->value.empty()) {
-    RAFTKV_ASSIGN_OR_RETURN(merged, files->Read(file->value, flags, spaces));
+    RAFTKV_ASSIGN_OR_RETURN(merged, ReadConfigFile(file->value, flags));
     merged.all.push_back(*file);
   }
   merged.all.insert(merged.all.end(), command_line.all.begin(), command_line.all.end());
   merged.warnings.insert(merged.warnings.end(), command_line.warnings.begin(),
                          command_line.warnings.end());
   return merged;
-}
-
-StatusOr<Settings> ReadSources(const Settings& command_line, const char* const* variables,
-                               const KnownFlags& flags) {
-  ConfigFiles files;
-  const auto read = [&](StraySpaces spaces) {
-    return MergeSources(command_line, ReadEnvironment(flags, command_line, variables, spaces),
-                        flags, spaces, &files);
-  };
-  return ChooseReading(read(StraySpaces::kIgnored), read(StraySpaces::kLiteral));
 }
 
 // Gives the options of `app` their values.
@@ -476,9 +466,9 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
     parsed.output = command_line.Find("help") ? app.help() : VersionText(argv[0]);
     return parsed;
   }
-  const Environment environment =
-      ReadEnvironment(flags, command_line, variables, StraySpaces::kIgnored);
-  RAFTKV_ASSIGN_OR_RETURN(const Settings settings, ReadSources(command_line, variables, flags));
+  RAFTKV_ASSIGN_OR_RETURN(const Environment environment,
+                          ReadEnvironment(flags, command_line, variables));
+  RAFTKV_ASSIGN_OR_RETURN(const Settings settings, MergeSources(command_line, environment, flags));
   parsed.warnings = settings.warnings;
   Status status = Apply(settings, flags, &app);
   if (status.ok()) status = CheckEtcdFlags(settings, &parsed.notes);
@@ -492,7 +482,6 @@ StatusOr<ParsedOptions> ParseOptions(int argc, const char* const* argv,
     return InvalidArgument(
         "--memory-limit-bytes is in bytes, and too small for a node; 256 MiB are 268435456");
   }
-  ResolveRetention(settings, &parsed);
   FitDefaultsToMemory(memory_limit_bytes, app, &parsed);
   options.follows_system_memory = follows_system_memory;
   options.catchup_entries_may_grow = app.count("--snapshot-catchup-entries") == 0;

@@ -1,6 +1,7 @@
 #include "server/config/plain_lines.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <exception>
 #include <map>
 #include <optional>
@@ -52,6 +53,14 @@ PlainLines ReadPlainLines(const std::string& text) {
     if (line.contains('\\')) line_of_backslash = number;
     CLI::detail::trim(line);
     const std::string key = KeyInLine(line);
+    constexpr int kBracketsMax = 100;
+    if (std::ranges::count(line, '[') + std::ranges::count(line, '{') > kBracketsMax) {
+      return {{}, number, "its brackets are nested too deeply"};
+    }
+    // CLI11 would need memory for the square of the number of parts.
+    if (line.starts_with('[') && line.find('.') < line.find(']')) {
+      return {{}, number, "raftkv's keys are in no section; remove this line"};
+    }
     if (const std::optional<std::string> problem = QuoteProblem(line)) {
       return {{}, number, problem->empty() ? "" : *problem + " in the value of '" + key + "'"};
     }

@@ -1,56 +1,36 @@
 #include "server/config/recovery_flags.h"
 
-#include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
 
 #include <CLI/CLI.hpp>
-#include <algorithm>
-#include <optional>
 #include <string>
-#include <vector>
 
 #include "backup/place/place_flags.h"
 #include "common/formats/moment.h"
+#include "common/formats/quantities.h"
 
 namespace raftkv::server {
 namespace {
 
-void AddSpan(CLI::App* app, const char* name, uint64_t* ms, const char* by_default,
-             const char* description) {
+CLI::Option* AddSpan(CLI::App* app, const char* name, uint64_t* ms, const char* by_default,
+                     const char* description) {
   const auto to_ms = [](std::string& text) -> std::string {
-    constexpr int64_t kLeastMs = 100;
-    const std::optional<int64_t> span = ParseSpanMs(text);
-    if (span < kLeastMs) {
-      return "'" + text + "' is no duration of at least 100ms; write it like 10s, 12h or 30d";
-    }
-    text = std::to_string(*span);
-    return "";
+    constexpr uint64_t kLeastMs = 100;
+    const std::string problem = DurationToMs(text);
+    return problem.empty() && std::stoull(text) < kLeastMs ? "it must be at least 100ms" : problem;
   };
-  app->add_option(name, *ms, description)
+  return app->add_option(name, *ms, description)
       ->transform(CLI::Validator(to_ms, "DURATION"))
       ->default_str(by_default);
 }
 
-struct SpanTerm {
-  std::string number;
-  std::string unit;
-
-  bool HasUnit(const char* one) const { return ParseSpanMs("1" + unit) == ParseSpanMs(one); }
-};
-
-// Splits a text that ParseSpanMs accepts. Its first number may be the word "a".
-std::vector<SpanTerm> TermsOfSpan(const std::string& text) {
-  std::vector<SpanTerm> terms;
-  for (auto at = text.begin(); at != text.end();) {
-    const auto end =
-        std::find_if(std::find_if(at, text.end(), absl::ascii_isalpha), text.end(),
-                     [](char c) { return !absl::ascii_isalpha(c) && !absl::ascii_isspace(c); });
-    std::string term(at, end);
-    absl::StripAsciiWhitespace(&term);
-    const auto unit = std::find_if_not(term.rbegin(), term.rend(), absl::ascii_isalpha).base();
-    terms.push_back({{term.begin(), unit}, {unit, term.end()}});
-    at = end;
+// Nobody keeps backups for minutes, so here 6M are six months.
+std::string MonthsToDays(std::string text) {
+  uint32_t months = 0;
+  if (!text.ends_with('M') || !absl::SimpleAtoi(text.substr(0, text.size() - 1), &months)) {
+    return text;
   }
-  return terms;
+  return std::to_string(uint64_t{31} * months) + "d";
 }
 
 // Members start at different times, so the moment must not depend on the present.
@@ -92,31 +72,6 @@ Status CheckRestoreFlags(const ServerOptions& options) {
   return Status::Ok();
 }
 
-void ResolveRetention(const Settings& settings, ParsedOptions* parsed) {
-  constexpr int64_t kMonthDays = 31;
-  constexpr int64_t kLongestMs = int64_t{250} * 365 * 24 * 3600 * 1000;  // as in ParseSpanMs
-  const Setting* const setting = settings.Find("backup-retention");
-  if (setting == nullptr) return;
-  const std::vector<SpanTerm> terms = TermsOfSpan(setting->value);
-  bool has_months = false;
-  int64_t ms = 0;
-  for (size_t i = 0; i < terms.size(); ++i) {
-    const bool is_like_clock = (i > 0 && terms[i - 1].HasUnit("1h")) ||
-                               (i + 1 < terms.size() && terms[i + 1].HasUnit("1s"));
-    const auto& [number, unit] = terms[i];
-    const bool is_months = unit == "M" && !is_like_clock;
-    has_months = has_months || is_months;
-    const int64_t term_ms = is_months ? kMonthDays * ParseSpanMs(number + "d").value_or(0)
-                                      : ParseSpanMs(number + unit).value_or(0);
-    ms = std::min(ms + term_ms, kLongestMs);
-  }
-  if (!has_months) return;
-  parsed->options.backup.retention_ms = static_cast<uint64_t>(ms);
-  parsed->warnings.push_back("--backup-retention=" + setting->value +
-                             ": M may mean minutes or months, and is taken as months of 31 days, "
-                             "which deletes less; write 31d for a month, or 1min for a minute");
-}
-
 void DefineRecoveryFlags(CLI::App* app, ServerOptions* options) {
   BackupOptions& flags = options->backup;
   app->add_option("--backup-to", flags.to.place,
@@ -130,7 +85,8 @@ void DefineRecoveryFlags(CLI::App* app, ServerOptions* options) {
           "How often the leader reads back and checks all backup files that are needed to restore "
           "the latest state");
   AddSpan(app, "--backup-retention", &flags.retention_ms, "7d",
-          "How far back point-in-time recovery can go; older backup files are deleted");
+          "How far back point-in-time recovery can go; older backup files are deleted")
+      ->transform(MonthsToDays);
   app->add_option("--backup-log-bytes", flags.log_bytes_max,
                   "Maximum size of the Raft log that a member keeps so that a lagging backup can "
                   "catch up; beyond that, the backup gets a gap that can't be restored")

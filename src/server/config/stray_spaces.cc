@@ -1,17 +1,14 @@
 #include "server/config/stray_spaces.h"
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
 #include <absl/strings/match.h>
 
-#include <algorithm>
 #include <filesystem>
-#include <fstream>
-#include <set>
 #include <string_view>
 
 #include "backup/place/settings.h"
 #include "common/utf8.h"
-#include "datadir/markers.h"
 
 namespace raftkv::server {
 namespace {
@@ -32,7 +29,7 @@ size_t CharacterSize(std::string_view text) {
 
 size_t BlanksSize(std::string_view text) {
   size_t size = 0;
-  while (size < text.size()) {
+  while (size < text.size() && !absl::ascii_isgraph(text[size])) {
     const std::string next(text.substr(size, CharacterSize(text.substr(size))));
     if (!IsPlainBlank(backup::WithoutInvisibles(next))) break;
     size += next.size();
@@ -109,57 +106,9 @@ class SpaceCleaner {
   int depth_ = 0;  // of brackets
 };
 
-std::string ValueOr(const Settings& settings, std::string_view name, const std::string& otherwise) {
-  const Setting* const setting = settings.Find(name);
-  return setting == nullptr || setting->value.empty() ? otherwise : setting->value;
-}
-
 bool PathExists(const std::string& path) {
   std::error_code error;
   return std::filesystem::exists(path, error);
-}
-
-// Describes the node to which one reading leads.
-struct NodeOnDisk {
-  explicit NodeOnDisk(const Settings& settings) : name(ValueOr(settings, "name", "default")) {
-    const bool is_etcds = !PathExists(name + ".raftkv") && PathExists(name + ".etcd");
-    directory = ValueOr(settings, "data-dir", name + (is_etcds ? ".etcd" : ".raftkv"));
-    // A node that has taken over from etcd has a folder in etcd's directory.
-    for (const char* folder : {"/", "/raftkv/"}) {
-      const std::string marker = directory + folder + datadir::kMemberMarker;
-      if (PathExists(marker) || PathExists(directory + folder + "db")) has_data = true;
-      if (stored_name.empty()) std::getline(std::ifstream(marker), stored_name);
-    }
-  }
-
-  std::string name;
-  std::string directory;
-  std::string stored_name;
-  bool has_data = false;
-};
-
-std::string Escaped(const std::string& text) { return "'" + absl::CEscape(text) + "'"; }
-
-// Returns why the flag must keep its literal value, or "".
-std::string WhyLiteral(const std::string& flag, const std::string& value, const NodeOnDisk& literal,
-                       const NodeOnDisk& meant) {
-  if (flag == "data-dir") {
-    if (!literal.has_data) return "";
-    return "this node has data in " + Escaped(literal.directory) +
-           (meant.has_data ? ". " + Escaped(meant.directory) +
-                                 " has data too; to use that, type the setting again"
-                           : ". Stop the node, and move that to " + Escaped(meant.directory));
-  }
-  if (flag == "name" || flag == "initial-cluster") {
-    const bool is_new_slip = literal.name != meant.name && literal.stored_name == meant.name;
-    return literal.has_data && !is_new_slip ? "this member's identity depends on it" : "";
-  }
-  // Even a member without data must agree on these with the others.
-  if (flag == "initial-cluster-token") return "the cluster's ids are made of " + Escaped(value);
-  if (flag == "backup-to" && absl::StartsWithIgnoreCase(value, "s3://")) {
-    return "a backup may be in " + Escaped(value);
-  }
-  return PathExists(value) ? Escaped(value) + " exists" : "";
 }
 
 }  // namespace
@@ -183,36 +132,16 @@ std::string TrimStraySpaces(const std::string& text) {
   return is_quoted ? text.substr(begin + 1, end - begin - 2) : text.substr(begin, end - begin);
 }
 
-StatusOr<Settings> ChooseReading(StatusOr<Settings> meant, StatusOr<Settings> literal) {
-  if (!literal.ok()) return meant;
-  if (!meant.ok()) {
-    const std::string problem =
-        meant.status().message() + "; look for no-break spaces and invisible characters";
-    if (!NodeOnDisk(*literal).has_data) return InvalidArgument(problem);
-    literal->warnings.push_back(problem);
-    return literal;
-  }
-  std::set<std::string> differing;
-  for (const Settings* reading : {&*meant, &*literal}) {
-    std::set<std::string> flags;
-    for (const Setting& setting : reading->all) flags.insert(setting.name);
-    for (const std::string& flag : flags) {
-      if (ValueOr(*meant, flag, "") != ValueOr(*literal, flag, "")) differing.insert(flag);
-    }
-  }
-  if (differing.empty()) return meant;
-  const NodeOnDisk literal_node(*literal);
-  const NodeOnDisk meant_node(*meant);
-  for (const std::string& flag : differing) {
-    const std::string why = WhyLiteral(flag, ValueOr(*literal, flag, ""), literal_node, meant_node);
-    meant->warnings.push_back(
-        "--" + flag + " is set with a no-break space or an invisible character, which " +
-        (why.empty() ? "is ignored; type the setting again" : "is taken as it stands: " + why));
-    if (why.empty()) continue;
-    std::erase_if(meant->all, [&](const Setting& each) { return each.name == flag; });
-    if (const Setting* const setting = literal->Find(flag)) meant->all.push_back(*setting);
-  }
-  return meant;
+Status CheckNoDataDependsOn(const std::string& written, const Setting& setting) {
+  const bool is_in_use = setting.name == "initial-cluster-token" ||
+                         absl::StartsWithIgnoreCase(setting.value, "s3://") ||
+                         PathExists(setting.name == "name" ? written + ".raftkv" : written);
+  if (!is_in_use) return Status::Ok();
+  return InvalidArgument(
+      "'" + setting.key + "' would be read as '" + absl::CEscape(setting.value) +
+      "', but data may depend on '" + absl::CEscape(written) +
+      "', with its no-break space, invisible character, backslash or quotes. Give the one that you "
+      "mean in 'single quotes' in a config file, or on the command line");
 }
 
 }  // namespace raftkv::server

@@ -1,5 +1,5 @@
 // Deals with the no-break spaces and invisible characters that come along when settings are copied
-// from a web page. Releases up to 0.4.0 took them for a part of the key or the value.
+// from a web page.
 #pragma once
 
 #include <string>
@@ -9,8 +9,6 @@
 
 namespace raftkv::server {
 
-enum class StraySpaces { kIgnored, kLiteral };
-
 // Returns a config file with plain spaces, or nothing, for those around its keys and values. What is
 // in quotes or in the middle of a value stays.
 std::string WithoutStraySpaces(const std::string& text, bool is_yaml);
@@ -18,8 +16,8 @@ std::string WithoutStraySpaces(const std::string& text, bool is_yaml);
 // Removes them from both ends of a variable's name or value.
 std::string TrimStraySpaces(const std::string& text);
 
-// Takes the settings of all sources, read in both ways. Returns `meant`, except where a node's data
-// or identity depends on `literal`. Each difference adds a warning.
-StatusOr<Settings> ChooseReading(StatusOr<Settings> meant, StatusOr<Settings> literal);
+// Refuses a setting that is not read as it is `written`, if data may be stored under what is written.
+// Releases up to 0.5.0 used that, so the node would start without its data, or in another cluster.
+Status CheckNoDataDependsOn(const std::string& written, const Setting& setting);
 
 }  // namespace raftkv::server

@@ -5,13 +5,11 @@
 #include <toml++/toml.h>
 
 #include <algorithm>
-#include <fstream>
 #include <utility>
 #include <vector>
 
 #include "common/cli/nearest.h"
 #include "common/text.h"
-#include "datadir/markers.h"
 #include "server/config/plain_lines.h"
 
 namespace raftkv::server {
@@ -98,26 +96,27 @@ class TomlReader {
   const KnownFlags* const flags_;
 };
 
-// Returns the name and the data directory that the settings give a node.
-std::pair<std::string, std::string> NodeOf(const Settings& settings) {
-  const Setting* const name = settings.Find("name");
-  const Setting* const directory = settings.Find("data-dir");
-  const std::string node = name == nullptr ? "default" : name->value;
-  return {node, directory == nullptr ? node + ".raftkv" : directory->value};
-}
-
-// Releases took a backslash, and further quotes, as they stood. A node that has run with such a name or directory keeps it.
-bool HasRunWithoutEscapes(const Settings& with_escapes, const Settings& without) {
-  if (NodeOf(with_escapes) == NodeOf(without)) return false;
-  const auto [name, directory] = NodeOf(without);
-  std::string stored;
-  std::getline(std::ifstream(directory + "/" + datadir::kMemberMarker), stored);
-  return stored == name;
+// toml++ recurses for each part of a dotted key, and limits only the depth of brackets. Nothing but
+// a parser could tell which dots are in keys, so all count.
+Status CheckDots(const std::string& text) {
+  constexpr int kDotsMax = 5000;
+  int dots = 0;
+  int line = 1;
+  for (const char c : text) {
+    if (c == '\n') ++line;
+    if (c == '.' && ++dots > kDotsMax) {
+      return InLine(line,
+                    "the file has more than " + std::to_string(kDotsMax) +
+                        " dots, so its keys may be nested too deeply; raftkv's keys have none");
+    }
+  }
+  return Status::Ok();
 }
 
 }  // namespace
 
 StatusOr<Settings> ReadToml(const std::string& text, const KnownFlags& flags) {
+  RAFTKV_RETURN_IF_ERROR(CheckDots(text));
   const TomlReader reader(text, &flags);
   std::vector<Setting> read;
   try {
@@ -133,18 +132,7 @@ StatusOr<Settings> ReadToml(const std::string& text, const KnownFlags& flags) {
     return InLine(line, "'" + KeyInLine(reader.LineAt(line)) + "' is not valid TOML (" +
                             std::string(error.description()) + "); strings need quotes");
   }
-  RAFTKV_ASSIGN_OR_RETURN(Settings settings, WithNames(std::move(read), flags));
-  StatusOr<Settings> plain = WithNames(ReadPlainLines(text).settings, flags);
-  if (!plain.ok() || plain->all.empty()) return settings;
-  // The token means nothing but the cluster's ids, which must stay those that releases made of it.
-  if (const Setting* const token = plain->Find("initial-cluster-token")) {
-    if (token->value.find_first_of("\\\"'") != std::string::npos) settings.all.push_back(*token);
-  }
-  if (!HasRunWithoutEscapes(settings, *plain)) return settings;
-  plain->warnings.emplace_back(
-      "backslashes and triple quotes are taken as they stand, as when the data directory was made; "
-      "put such values in 'single quotes'");
-  return plain;
+  return WithNames(std::move(read), flags);
 }
 
 }  // namespace raftkv::server

@@ -1,6 +1,7 @@
 #include "store/records/mvcc.h"
 
 #include "common/coding.h"
+#include "common/formats/hex.h"
 #include "store/records/record_frame.h"
 
 namespace raftkv::store {
@@ -41,16 +42,13 @@ bool Unescape(std::string_view escaped, std::string* user_key) {
 
 std::string Printable(std::string_view bytes) {
   constexpr size_t kShown = 80;
-  constexpr char kHex[] = "0123456789abcdef";
   std::string out;
   for (const char c : bytes.substr(0, kShown)) {
     const auto u = static_cast<uint8_t>(c);
     if (u >= 0x20 && u < 0x7f && c != '\\' && c != '"') {
       out.push_back(c);
     } else {
-      out += "\\x";
-      out.push_back(kHex[u >> 4]);
-      out.push_back(kHex[u & 15]);
+      out += "\\x" + Hex({&c, 1});
     }
   }
   if (bytes.size() > kShown) out += "...";

@@ -89,7 +89,7 @@ int CoordinationCli::RunWatchWords(const Context& context) const {
                     flags.times ? form : WatchTimes::kNone);
   };
   if (!flags.at) return run();
-  if (const Status whole = CheckAtIsWhole(*flags.at, flags.keys); !whole.ok()) {
+  if (const Status whole = CheckAtIsWhole(flags.at->text, flags.keys); !whole.ok()) {
     return UsageError(context.output, "watch: " + whole.message());
   }
   return WithRevisionAt(context.client, context.output, "watch", *flags.at, [&](int64_t revision) {

@@ -52,7 +52,7 @@ struct Flags {
   GetFlags get;
   DelFlags del;
   std::string compact_revision;
-  std::optional<std::string> compact_at;
+  std::optional<cli::GivenPoint> compact_at;
   bool compact_physical = false;
   std::string move_leader_to;
 };
@@ -104,7 +104,7 @@ int Get(const Context& c, const Flags& flags) {
   timeless.at.reset();
   StatusOr<etcdserverpb::RangeRequest> request = ToRange(timeless, c.words);
   if (!flags.get.at || !request.ok()) return WithRequest(c, request, run);
-  if (const Status whole = CheckAtIsWhole(*flags.get.at, flags.get.keys); !whole.ok()) {
+  if (const Status whole = CheckAtIsWhole(flags.get.at->text, flags.get.keys); !whole.ok()) {
     return UsageError(c.output, "get: " + whole.message());
   }
   return WithRevisionAt(c.client, c.output, "get", *flags.get.at, [&](int64_t revision) {
@@ -209,7 +209,7 @@ void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
   CLI::Option* revision =
       compact->add_option("revision", flags->compact_revision,
                           "The oldest revision that stays readable; 'now' means the current one");
-  AddAtOption(compact, &flags->compact_at, "Keep the key history since this time")
+  cli::AddPointOption(compact, "--at", &flags->compact_at, "Keep the key history since this point")
       ->excludes(revision);
   compact->add_flag("--physical", flags->compact_physical,
                     "Wait until the old versions have been removed");

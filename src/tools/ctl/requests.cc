@@ -93,22 +93,12 @@ StatusOr<std::string> DecodeWord(const std::string& word, WordEncoding encoding)
   return *std::move(bytes);
 }
 
-CLI::Option* AddAtOption(CLI::App* app, std::optional<std::string>* at,
-                         const std::string& description) {
-  // Bound directly, an empty time would look like none.
-  return app
-      ->add_option_function<std::string>(
-          "--at", [at](const std::string& text) { *at = text; },
-          description + ", such as '2027-01-05 14:03' or '1h ago'")
-      ->type_name("TIME");
-}
-
 Status CheckAtIsWhole(const std::string& at, const KeyFlags& keys) {
-  if (!keys.range_end || at.find(':') != std::string::npos) return Status::Ok();
+  if (!keys.range_end || at.contains(':') || at.contains("ago")) return Status::Ok();
   for (const std::string& word : {keys.key, *keys.range_end}) {
     const size_t colon = word.find_first_not_of("0123456789");
-    if ((colon == 1 || colon == 2) && word[colon] == ':' &&
-        ParseMoment(at + " " + word, NowMs()).ok()) {
+    const bool is_clock = (colon == 1 || colon == 2) && word[colon] == ':';
+    if (word == "ago" || (is_clock && ParseMoment(at + " " + word, NowMs()).ok())) {
       return InvalidArgument("put the time in quotes: --at '" + at + " " + word + "'");
     }
   }
@@ -129,7 +119,7 @@ void AddGetArguments(CLI::App* app, GetFlags* flags) {
   app->add_option("--limit", flags->limit, "Maximum number of keys (0: all)");
   CLI::Option* revision =
       app->add_option("--rev", flags->revision, "As of this revision (0: the newest)");
-  AddAtOption(app, &flags->at, "As of this time")->excludes(revision);
+  cli::AddPointOption(app, "--at", &flags->at, "As of this point")->excludes(revision);
   app->add_flag("--keys-only", flags->keys_only, "Keys without values");
   app->add_flag("--count-only", flags->count_only, "Only how many keys there are");
   app->add_flag("--print-value-only", flags->print_value_only,
@@ -153,7 +143,8 @@ void AddWatchOptions(CLI::App* app, WatchFlags* flags) {
   AddRangeFlags(app, &flags->keys, "Watch");
   CLI::Option* revision = app->add_option("--rev", flags->revision,
                                           "Start with the changes of this revision (0: from now)");
-  AddAtOption(app, &flags->at, "Start with the first change after this time")->excludes(revision);
+  cli::AddPointOption(app, "--at", &flags->at, "Start with the first change after this point")
+      ->excludes(revision);
   app->add_flag("--times", flags->times, "Also print when each change was made");
   app->add_flag("--prev-kv", flags->prev_kv, "Also print the key and value before each change");
   app->add_flag("--progress-notify", flags->progress_notify,

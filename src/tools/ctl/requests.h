@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "common/cli/point_flag.h"
 #include "common/status.h"
 #include "common/usage/prefix_end.h"
 #include "rpc.pb.h"
@@ -39,8 +40,7 @@ struct GetFlags {
   KeyFlags keys;
   int64_t limit = 0;
   int64_t revision = 0;
-  std::optional<std::string>
-      at;  // a time; ToRange refuses it, because only a server can look it up
+  std::optional<cli::GivenPoint> at;  // ToRange refuses it, because only a server can look it up
   bool keys_only = false;
   bool count_only = false;
   bool print_value_only = false;
@@ -58,15 +58,12 @@ struct DelFlags {
 struct WatchFlags {
   KeyFlags keys;
   int64_t revision = 0;
-  std::optional<std::string> at;  // a time, which the caller of ToWatch looks up
+  std::optional<cli::GivenPoint> at;  // the caller of ToWatch looks it up
   bool times = false;
   bool prev_kv = false;
   bool progress_notify = false;
 };
 
-// Adds --at, which takes a time. Examples of times are added to `description`.
-CLI::Option* AddAtOption(CLI::App* app, std::optional<std::string>* at,
-                         const std::string& description);
 // Refuses a time that the shell has split, so that its second half was taken for a key.
 Status CheckAtIsWhole(const std::string& at, const KeyFlags& keys);
 

@@ -1,5 +1,7 @@
 #include "tools/ctl/txn_parser.h"
 
+#include <openssl/asn1.h>
+
 #include <algorithm>
 #include <charconv>
 #include <optional>
@@ -21,19 +23,6 @@ bool IsSpace(char c) { return c == ' ' || c == '\t' || c == '\r'; }
 
 void SkipSpace(std::string_view* in) {
   while (!in->empty() && IsSpace(in->front())) in->remove_prefix(1);
-}
-
-void AppendUtf8(std::string* out, uint32_t point) {
-  if (point < 0x80) {
-    out->push_back(static_cast<char>(point));
-  } else if (point < 0x800) {
-    out->push_back(static_cast<char>(0xc0 | (point >> 6)));
-    out->push_back(static_cast<char>(0x80 | (point & 0x3f)));
-  } else {
-    out->push_back(static_cast<char>(0xe0 | (point >> 12)));
-    out->push_back(static_cast<char>(0x80 | ((point >> 6) & 0x3f)));
-    out->push_back(static_cast<char>(0x80 | (point & 0x3f)));
-  }
 }
 
 // A number of exactly `digits` digits off the front of `in`.
@@ -67,7 +56,10 @@ Status TakeEscape(std::string_view* in, std::string* out) {
   }
   if (!number || (name != 'u' && *number > 0xff)) return bad;
   if (name == 'u') {
-    AppendUtf8(out, *number);
+    unsigned char bytes[4];
+    const int size = UTF8_putc(bytes, sizeof(bytes), *number);
+    if (size < 0) return bad;
+    out->append(bytes, bytes + size);
   } else {
     out->push_back(static_cast<char>(*number));
   }

@@ -10,45 +10,9 @@
 namespace raftkv::tools {
 namespace {
 
-constexpr char kHexDigits[] = "0123456789abcdef";
-
-int HexValue(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-void AppendHexEscape(std::string* out, char c) {
-  const auto byte = static_cast<uint8_t>(c);
-  out->append("\\x");
-  out->push_back(kHexDigits[byte >> 4]);
-  out->push_back(kHexDigits[byte & 15]);
-}
+void AppendHexEscape(std::string* out, char c) { *out += "\\x" + Hex({&c, 1}); }
 
 }  // namespace
-
-std::string Hex(std::string_view bytes) {
-  std::string out;
-  out.reserve(bytes.size() * 2);
-  for (const char c : bytes) {
-    out.push_back(kHexDigits[static_cast<uint8_t>(c) >> 4]);
-    out.push_back(kHexDigits[static_cast<uint8_t>(c) & 15]);
-  }
-  return out;
-}
-
-std::optional<std::string> FromHex(std::string_view digits) {
-  if (digits.size() % 2 != 0) return std::nullopt;
-  std::string out;
-  for (size_t i = 0; i < digits.size(); i += 2) {
-    const int high = HexValue(digits[i]);
-    const int low = HexValue(digits[i + 1]);
-    if (high < 0 || low < 0) return std::nullopt;
-    out.push_back(static_cast<char>(high * 16 + low));
-  }
-  return out;
-}
 
 std::string HexEscape(std::string_view bytes) {
   std::string out;
@@ -97,10 +61,8 @@ std::string HumanBytes(uint64_t bytes) {
 }
 
 std::optional<uint64_t> ParseDurationMs(const std::string& text) {
-  std::optional<std::chrono::nanoseconds> duration = ParseDuration(text);
-  if (!duration && text.find_first_of("smh") == std::string::npos) {
-    duration = ParseDuration(text + "s");
-  }
+  const bool is_bare = text.find_first_not_of("0123456789.") == std::string::npos;
+  const auto duration = ParseDuration(is_bare ? text + "s" : text);
   constexpr std::chrono::milliseconds kMin{1};
   constexpr std::chrono::milliseconds kMax{1'000'000'000'000};  // so that no deadline overflows
   if (!duration || *duration < kMin || *duration > kMax) return std::nullopt;

@@ -6,13 +6,9 @@
 #include <string>
 #include <string_view>
 
-namespace raftkv::tools {
+#include "common/formats/hex.h"
 
-// Encodes each byte as two lower-case hex digits.
-std::string Hex(std::string_view bytes);
-// Decodes hex digits of either case. Returns nothing for an odd number of digits or for any other
-// character.
-std::optional<std::string> FromHex(std::string_view digits);
+namespace raftkv::tools {
 
 // Formats bytes as etcdctl --hex prints them: "\x61\x62".
 std::string HexEscape(std::string_view bytes);
@@ -30,7 +26,7 @@ std::string IdText(uint64_t id);
 // Formats a size as etcdctl does, such as "20 kB": in powers of 1000, with one decimal below 10.
 std::string HumanBytes(uint64_t bytes);
 
-// Parses a duration such as "500ms", "5s", "1.5m" or "1m30s" into milliseconds. A bare number means
+// Parses a duration, as ParseDuration does, into milliseconds. A bare number means
 // seconds. Returns nothing for any other text, or if the duration is not positive.
 std::optional<uint64_t> ParseDurationMs(const std::string& text);
 

@@ -67,6 +67,8 @@ def test_get_and_watch_take_a_time(node, client):
     revision = client.put(b"timed", b"new").header.revision
     later = moment()
     assert raftkvctl([node], "get", "timed", "--at", then) == "timed\nold\n"
+    assert raftkvctl([node], "get", "timed", "--at", "latest") == "timed\nnew\n"
+    assert raftkvctl([node], "get", "timed", "--at", "1") == ""
     with running(node, "watch", "timed", "--at", then) as watch:
         assert [watch.stdout.readline() for _ in range(3)] == ["PUT\n", "timed\n", "new\n"]
     with running(node, "watch", "timed", "--at", then, "--times") as watch:
@@ -131,6 +133,7 @@ def test_bad_times_are_refused_before_anything_is_sent(command, monkeypatch):
 
 def test_other_wrong_usage():
     assert "in quotes" in raftkvctl([], "get", "k", "--at", "2024-01-05", "14:03", code=2)
+    assert "in quotes" in raftkvctl([], "get", "k", "--at", "1h", "ago", code=2)
     assert "use --rev" in raftkvctl([], "txn", stdin=b"\nget k --at now\n", code=2)
     assert "--at TIME or --rev N" in raftkvctl([], "undo", "k", code=2)
     assert "the key is empty" in raftkvctl([], "undo", "", "--rev", 2, code=2)

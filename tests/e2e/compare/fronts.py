@@ -30,6 +30,7 @@ GATEWAY_PATHS = {
     "Auth/UserChangePassword": "auth/user/changepw", "Auth/UserGrantRole": "auth/user/grant",
     "Auth/UserRevokeRole": "auth/user/revoke", "Auth/RoleGrantPermission": "auth/role/grant",
     "Auth/RoleRevokePermission": "auth/role/revoke", "Rules/Change": "raftkv/rules/change",
+    "Revisions/ParseTime": "raftkv/parse-time",
     **{name: "raftkv/" + name.partition("/")[2].lower() for name in (
         "Monitor/Report", "Monitor/Overview", "Monitor/Log", "Monitor/Growth", "Activity/Recent", "Activity/Space",
         "Activity/Locks", "Revisions/At", "Revisions/Times", "Rules/Quotas")},

@@ -140,6 +140,7 @@ METHODS: dict[str, tuple[float, Callable[[Arguments], Fields | list[Fields]]]] =
     "Revisions/Copy": (0.2, lambda a: {"source": a.randrange(2), "after": 1}),
     "Revisions/ProtectCopy": (0.2, lambda a: {"source": a.randrange(2)}),
     "Revisions/At": (0.5, lambda a: {"time_ms": 2**50}),
+    "Revisions/ParseTime": (0.2, lambda a: {"text": a.one_of("2025-01-05 14:03", "lunch"), "time_zone": "Asia/Tokyo"}),
     "Revisions/Times": (0.5, lambda a: {"revisions": [a.revision() for _ in range(a.randrange(4))]}),
     "Rules/Change": (1.5, _rule),
     "Rules/Quotas": (1.5, lambda a: a.some(0.5, serializable=True)),

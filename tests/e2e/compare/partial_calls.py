@@ -128,6 +128,7 @@ PARTIAL_CALLS = {
     "Revisions/Copy": Partial(_NOT_NEW),
     "Revisions/ProtectCopy": Partial(_NOT_NEW),
     "Revisions/At": Partial("Times depend on the clock, so it asks for the far future.", without("time_ms")),
+    "Revisions/ParseTime": Partial("It has only dates, because other times depend on the clock."),
     "Revisions/Times": Partial("Times depend on the clock, so only their presence is compared.", _each(_times)),
     "Recovery/BackUp": Partial("No set-up has a continuous backup."),
     "Health/Check": Partial("A busy machine can make a member slow, so it names a service that does not exist."),

@@ -6,7 +6,7 @@ import time
 import pytest
 from harness.auth import PASSWORD, Auth, enable
 from harness.client import op_put
-from harness.cluster import REPO, STEADY
+from harness.cluster import STEADY
 from harness.dump import dumped
 from harness.gateway import ask, get
 from harness.lease import Leases, claim
@@ -334,54 +334,21 @@ def test_times_are_read_in_the_zone_of_the_browser(page, node):
     page.set_time_zone("Europe/Berlin")
     page.open(node, "keys")
     expected = {
-        "2025-01-05 14:03": "2025-01-05T13:03:00.000Z",
-        "2025/07/05 14:03:07,5": "2025-07-05T12:03:07.500Z",
-        "2025-01-05T14:03:07z": "2025-01-05T14:03:07.000Z",
-        "2025-01-05 14:03 UTC": "2025-01-05T14:03:00.000Z",
-        "2025-01-05 14:03 -00:30": "2025-01-05T14:33:00.000Z",
-        "2025-01-05 14:03:00 +0100 CET": "2025-01-05T13:03:00.000Z",
-        "2025-10-26 02:30 CEST": "2025-10-26T00:30:00.000Z",
-        "2025-01-05": "2025-01-04T23:00:00.000Z",
-        "0:10": "2025-11-30T23:10:00.000Z",
-        "yesterday 14:03": "2025-11-30T13:03:00.000Z",
-        "1h30m ago": "2025-11-30T22:00:00.000Z",
-        " 2 days ago ": "2025-11-28T23:30:00.000Z",
-        "an hour ago": "2025-11-30T22:30:00.000Z",
-        "@1700000000.25": "2023-11-14T22:13:20.250Z",
+        "2025-01-05 14:03": "2025-01-05 14:03:00.000 +01:00",
+        "2025/07/05 14:03:07,5": "2025-07-05 14:03:07.500 +02:00",
+        "Sun Jan  5 05:03:00 PST 2025": "2025-01-05 14:03:00.000 +01:00",
+        "2025-10-26 02:30 CEST": "2025-10-26 02:30:00.000 +02:00",
+        "@1700000000.25": "2023-11-14 23:13:20.250 +01:00",
         "2025-10-26 02:30": "twice; write '2025-10-26 02:30:00.000 +02:00' or '2025-10-26 02:30:00.000 +01:00'",
         "2025-03-30 02:30": "never came",
-        "14:03": "is in the future: it is now 2025-12-01 00:30:00.000 +01:00",
-        "2025-01-05 2:03 PM": "2025-01-05T13:03:00.000Z",
-        "2025-02-30 10:00": "is no time",
+        "2999-01-01": "is in the future",
         "05/01/2025": "is no time",
-        "3 moons ago": "is no time",
-        "1h": "add 'ago'",
     }
-    answers = page.run("""return import("./web/moment.js").then(({parseMoment}) => arguments[0].map(text => {
-                            try {
-                              return new Date(parseMoment(text, Date.parse("2025-11-30T23:30Z"))).toISOString();
-                            } catch (error) {
-                              return error.message;
-                            }
-                          }))""", list(expected))
+    answers = page.run("""return import("./web/times.js").then(({fixedPoint}) =>
+        Promise.all(arguments[0].map(text => fixedPoint(text, null).catch(error => error.message))))""", list(expected))
     assert [(text, answer) for text, answer in zip(expected, answers) if expected[text] not in answer] == []
     page.fill("At revision or time", "2025-10-26 02:30\n")
     page.shows("it came twice")
-
-
-def test_pasted_times_mean_what_they_mean_to_the_programs(page, node):
-    page.set_time_zone("America/Los_Angeles")
-    page.open(node, "keys")
-    for group in (REPO / "tests/testdata/pasted_times.txt").read_text(encoding="utf-8").split("\n= ")[1:]:
-        expected, *texts = group.splitlines()
-        answers = page.run("""return import("./web/moment.js").then(({parseMoment}) => arguments[0].map(text => {
-            try {
-              return new Date(parseMoment(text, Date.parse("2027-01-05T03:09Z"))).toISOString().replace("T", " ");
-            } catch (error) {
-              return error.message;
-            }
-          }))""", texts)
-        assert [(text, answer) for text, answer in zip(texts, answers) if expected not in answer] == []
 
 
 def time_of(node, revision: int) -> str:

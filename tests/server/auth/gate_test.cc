@@ -288,6 +288,7 @@ const Expectation kExpectations[] = {
     {"raftkvpb.Activity/Disconnect", "name: 'nobody' only_own: true", kNobody, kDenied, ""},
     {"raftkvpb.Activity/Limits", "", kNobody, kDenied, ""},
     {"raftkvpb.Revisions/Times", "", kNobody, "", ""},
+    {"raftkvpb.Revisions/ParseTime", "text: 'now'", kNobody, "", ""},
     {"raftkvpb.Rules/Change", "rule { quota { prefix: 'z' max_keys: 9 } }", kNobody, kDenied, ""},
     {"raftkvpb.Rules/Quotas", "", kNobody, "", ""},
     {"raftkvpb.Recovery/BackUp", "id: 9", kNobody, kDenied, ""},

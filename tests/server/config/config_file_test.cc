@@ -62,17 +62,47 @@ TEST_F(ConfigFormatsTest, WhatReleasesTookMeansTheSame) {
   }
 }
 
-TEST_F(ConfigFormatsTest, ANodeThatHasRunWithABackslashKeepsItsDirectory) {
+TEST_F(ConfigFormatsTest, ANodeThatHasRunWithABackslashDoesNotStartElsewhere) {
   const std::string text = "data-dir = \"" + dir_ + "/a\\tb\"\n";
   EXPECT_EQ(Read(text)["data-dir"], dir_ + "/a\tb");
   std::filesystem::create_directory(dir_ + "/a\\tb");
-  std::ofstream(dir_ + "/a\\tb/member") << "default\n";
-  EXPECT_EQ(Read(text)["data-dir"], dir_ + (kReleasesKeptBackslashes ? "/a\\tb" : "/a\tb"));
+  EXPECT_THAT(Read(text)["error"], testing::HasSubstr("single quotes"));
+  EXPECT_EQ(Read("data-dir = '" + dir_ + "/a\\tb'")["data-dir"], dir_ + "/a\\tb");
 }
 
-TEST_F(ConfigFormatsTest, ATokenGivesTheIdsThatItGaveInReleases) {
-  EXPECT_EQ(Read("initial-cluster-token = \"a\\\\b\"\n").at("initial-cluster-token"),
-            kReleasesKeptBackslashes ? "a\\\\b" : "a\\b");
+TEST_F(ConfigFormatsTest, ATokenNeverGivesOtherIdsThanItDidInReleases) {
+  for (const std::string token : {R"("a\\b")", R"("""a""")"}) {
+    EXPECT_THAT(Read("initial-cluster-token = " + token)["error"],
+                testing::HasSubstr("single quotes"));
+  }
+  EXPECT_EQ(Read(R"(initial-cluster-token = 'a\\b')")["initial-cluster-token"], R"(a\\b)");
+  EXPECT_EQ(Read(R"(initial-cluster-token = 'a\b#1')")["initial-cluster-token"], R"(a\b#1)");
+}
+
+TEST_F(ConfigFormatsTest, AFileThatSetsNothingIsAnError) {
+  for (const char* text : {"", " \r\n", "\ufeff", "# name = 'n1'\n", "---\n", "{}", "name:\n"}) {
+    ExpectBadFlags({Write(text)}, dir_ + "/config is empty, or sets no flag");
+  }
+}
+
+TEST_F(ConfigFormatsTest, DeepNestingIsAnError) {
+  const auto times = [](const std::string& part, int count) {
+    std::string text;
+    while (count-- > 0) text += part;
+    return text;
+  };
+  const std::string key = times("a.", 100'000) + "a";
+  for (const std::string& text :
+       {key + " = 1", "[" + key + "]", "[[" + key + "]]", "name = {" + key + " = 1}",
+        "name = " + times("[", 100'000), "name = " + times("{a = ", 100'000),
+        "name: " + times("[", 100'000), times("{\"a\":", 100'000),
+        "name:\n" + times("- ", 100'000) + "a"}) {
+    EXPECT_THAT(Read(text)["error"], testing::HasSubstr("nested")) << text.substr(0, 20);
+  }
+  // These are as deep as the parser gets to see.
+  const std::string deepest = times("a.", 5000) + "a";
+  EXPECT_THAT(Read(deepest + " = 1")["error"], testing::HasSubstr("line 1: 'a.a' takes"));
+  EXPECT_THAT(Read("[" + deepest + "]\nname = n1")["error"], testing::HasSubstr("line "));
 }
 
 TEST_F(ConfigFormatsTest, EtcdsFileMayHaveTheCaFileOfOldGuides) {
@@ -124,6 +154,8 @@ TEST_F(ConfigFormatsTest, AnErrorNamesTheFileTheLineAndTheKey) {
       {"cors = '#'\nname = n1", "'name' is not valid TOML"},
       {"\nname = my node", "the value of 'name' has a space"},
       {"name: n1\ndata-dir: a: b", "'data-dir' is not valid YAML"},
+      {"peer-transport-security:\n\tauto-tls: true",
+       "'auto-tls' is not valid YAML (indent it with spaces"},
       {"\nname: {a: b}", "'name' takes one value"}};
   for (const auto& [text, error] : errors) {
     ExpectBadFlags({Write(text)}, dir_ + "/config: line 2: " + error);

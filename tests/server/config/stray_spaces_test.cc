@@ -35,11 +35,6 @@ class StraySpacesTest : public DirectoryFixture {
     return parsed.ok() ? parsed->options.given_data_dir : parsed.status().message();
   }
 
-  void MakeNode(const std::string& directory, const std::string& name = "default") const {
-    std::filesystem::create_directories(Filled(directory));
-    std::ofstream(Filled(directory + "/member")) << Filled(name) << "\n";
-  }
-
   std::string space_ = "\u00a0";
 };
 
@@ -61,8 +56,6 @@ TEST_F(StraySpacesTest, InYamlTheySeparateAndIndent) {
   EXPECT_EQ(DirectoryOf("~~name:~n\n~~data-dir:~@/d"), dir_ + "/d");
   const std::string text = "name: n\n~~~~wal-dir: w\ndata-dir: @/d";
   EXPECT_THAT(DirectoryOf(text), testing::HasSubstr("line 2"));
-  MakeNode("@/d", "n");
-  EXPECT_EQ(DirectoryOf(text), dir_ + "/d");
 }
 
 TEST_F(StraySpacesTest, InQuotesAndWithinAValueTheyStay) {
@@ -76,30 +69,26 @@ TEST_F(StraySpacesTest, InQuotesAndWithinAValueTheyStay) {
   }
 }
 
-TEST_F(StraySpacesTest, ANodeKeepsTheDirectoryThatItHasUsed) {
-  MakeNode("@/d~");
-  for (const char* text : {"data-dir = @/d~", "data-dir: @/d~", "ETCD_DATA_DIR=@/d~"}) {
-    EXPECT_EQ(DirectoryOf(text), Filled("@/d~"));
-    EXPECT_THAT(Parse(text)->warnings, testing::Contains(testing::HasSubstr("/d\\302\\240")));
+TEST_F(StraySpacesTest, ANodeDoesNotStartBesideTheDirectoryThatItHasUsed) {
+  std::filesystem::create_directory(Filled("@/d~"));
+  for (const char* text :
+       {"data-dir = @/d~", "data-dir: @/d~ # c", "ETCD_DATA_DIR=@/d~", "backup-to = @/d~"}) {
+    EXPECT_THAT(DirectoryOf(text), testing::HasSubstr(Filled("depend on '@/d\\302\\240'"))) << text;
   }
-  MakeNode("@/d");
-  EXPECT_THAT(Parse("data-dir = @/d~")->warnings,
-              testing::Contains(testing::HasSubstr("has data too")));
+  EXPECT_EQ(DirectoryOf("data-dir = '@/d~'"), Filled("@/d~"));
+  EXPECT_EQ(DirectoryOf("data-dir = '@/d'"), Filled("@/d"));
 }
 
-TEST_F(StraySpacesTest, ANodeKeepsItsNameItsTokenAndItsBackup) {
-  for (const char* name : {"n", "n~"}) {
-    MakeNode("@/d", name);
-    EXPECT_EQ(Parse("name = n~", {Filled("--data-dir=@/d")})->options.name, Filled(name));
+TEST_F(StraySpacesTest, ATokenAndABucketNeverChangeInSilence) {
+  for (const char* text : {"initial-cluster-token = t~", "ETCD_INITIAL_CLUSTER_TOKEN=~t",
+                           "backup-to: s3://bucket/b~"}) {
+    EXPECT_THAT(DirectoryOf(text), testing::HasSubstr("no-break space")) << text;
   }
-  EXPECT_EQ(Parse("initial-cluster-token = t~")->options.initial_cluster_token, Filled("t~"));
-  EXPECT_EQ(Parse("backup-to = @/b~")->options.backup.to.place, Filled("@/b"));
-  std::filesystem::create_directory(Filled("@/b~"));
-  EXPECT_EQ(Parse("backup-to = @/b~")->options.backup.to.place, Filled("@/b~"));
+  EXPECT_EQ(Parse("initial-cluster-token:~t")->options.initial_cluster_token, "t");
+  EXPECT_EQ(Parse("initial-cluster-token = 't~'")->options.initial_cluster_token, Filled("t~"));
 }
 
 TEST_F(StraySpacesTest, TheFileMayBeAPipe) {
-  MakeNode("@/d~");
   const std::string text = Filled("data-dir = @/d~");
   int ends[2];
   ASSERT_EQ(pipe(ends), 0);
@@ -107,7 +96,7 @@ TEST_F(StraySpacesTest, TheFileMayBeAPipe) {
   close(ends[1]);
   EXPECT_EQ(
       ParseFlags({"--config-file=/dev/fd/" + std::to_string(ends[0])})->options.given_data_dir,
-      Filled("@/d~"));
+      Filled("@/d"));
   close(ends[0]);
 }
 

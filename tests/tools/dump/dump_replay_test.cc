@@ -139,10 +139,10 @@ TEST_F(DumpAtTest, ATimeMeansTheSameInADirectoryAndInItsBackup) {
 TEST_F(DumpAtTest, EntriesThatAreOnlyInTheLogCount) {
   Crash();
   const auto before = Snapshot(directory_);
-  const ProgramResult uncertain = Dump({"keys", "--at", "now"});
+  const ProgramResult uncertain = Dump({"keys", "--at", "0s ago"});
   EXPECT_EQ(uncertain.exit_code, kExitCouldNotRun);
   EXPECT_THAT(uncertain.err, HasSubstr("--through last"));
-  EXPECT_THAT(Dump({"keys", "--at", "now", "--through", "last"}).out, HasSubstr("mod 4"));
+  EXPECT_THAT(Dump({"keys", "--at", "0s ago", "--through", "last"}).out, HasSubstr("mod 4"));
   const ProgramResult replayed = Dump({"replay", "--at", At(15), "--out", out_});
   ASSERT_EQ(replayed.exit_code, kExitFine) << replayed.err;
   EXPECT_THAT(replayed.err, HasSubstr("is revision 3, made " + FormatMoment(kWallMs + 10)));
@@ -171,15 +171,29 @@ TEST_F(DumpAtTest, TheLogLeadsToATimeThatIsCompacted) {
   EXPECT_EQ(NewNode(out_).Keys().at("a"), "2");
 }
 
+TEST_F(DumpAtTest, EachFlagTakesARevisionOrATime) {
+  Crash();
+  for (const std::string& point :
+       {std::string("3"), std::string("revision:3"), At(15), "time:" + At(15)}) {
+    EXPECT_THAT(Dump({"keys", "--at", point}).out, HasSubstr("mod 3")) << point;
+    for (const char* flag : {"--at", "--to"}) {
+      const ProgramResult history = Dump({"history", "a", flag, point, "-o", "jsonl"});
+      EXPECT_EQ(history.out, Dump({"history", "a", "--to", "revision:3", "-o", "jsonl"}).out)
+          << point;
+      EXPECT_EQ(history.exit_code, kExitFine) << history.err;
+    }
+  }
+}
+
 TEST_F(DumpAtTest, BadTimesAreRefused) {
   Crash();
   const std::vector<std::pair<std::vector<std::string>, std::string>> cases = {
-      {{"keys", "--at", "1h"}, "add 'ago'"},
+      {{"keys", "--at", "1M"}, "is no time"},
       {{"keys", "--at", ""}, "is no time"},
       {{"keys", "--at", "now", "--revision", "2"}, "excludes"},
       {{"history", "a", "--at", "2999-01-01 00:00"}, "in the future"},
-      {{"export", "--out", out_, "--at", "now", "--to", "last"}, "excludes"},
-      {{"replay", "--out", out_}, "--to is required, or --at"}};
+      {{"export", "--out", out_, "--at", "now", "--to", "last"}, "--to"},
+      {{"replay", "--out", out_}, "--to is required"}};
   for (const auto& [arguments, message] : cases) {
     const ProgramResult result = Dump(arguments);
     EXPECT_EQ(result.exit_code, kExitCouldNotRun) << message;
@@ -190,7 +204,7 @@ TEST_F(DumpAtTest, BadTimesAreRefused) {
 TEST_F(DumpReplayTest, WithoutANoteOfTheClockThereAreNoTimes) {
   MakeNode();
   Crash();
-  const ProgramResult result = Dump({"keys", "--at", "now"});
+  const ProgramResult result = Dump({"keys", "--at", "0s ago"});
   EXPECT_EQ(result.exit_code, kExitCouldNotRun);
   EXPECT_THAT(result.err, HasSubstr("give a revision instead"));
   EXPECT_FALSE(Lines(Dump({"history", "a", "-o", "jsonl"}).out).at(1).contains("time_ms"));
@@ -300,10 +314,11 @@ TEST_F(DumpReplayTest, WhatCanNotBeHad) {
   MakeNode();
   Crash();
   for (const auto& [to, what] : std::map<std::string, std::string>{
-           {"7", "is not index:NUMBER"},
-           {"index:", "is not index:NUMBER"},
-           {"index:0", "is not index:NUMBER"},
-           {"revision:x", "is not index:NUMBER"},
+           {"0", "revisions begin at 1"},
+           {"index:", "is no index"},
+           {"index:0", "is no index"},
+           {"revision:x", "is no time"},
+           {"8", "the log ends at index 9, which made revision 7"},
            {"index:10", "the log ends at index 9"},
            {"revision:8", "the log ends at index 9, which made revision 7"}}) {
     const ProgramResult result = Replay(to, "out");

@@ -180,6 +180,8 @@ Methods MakeMethods(ClientServices* clients, const OperatorServices& operators) 
                        &RevisionApi::At),
       m.Unary<AnyUser>({"/raftkvpb.Revisions/Times", kInspect, {"raftkv/times"}}, o.revisions,
                        &RevisionApi::Times),
+      m.Unary<AnyUser>({"/raftkvpb.Revisions/ParseTime", kInspect, {"raftkv/parse-time"}},
+                       o.revisions, &RevisionApi::ParseTime),
       m.Unary<RootOnly>({"/raftkvpb.Rules/Change", kManage, {"raftkv/rules/change"}}, &c.rules,
                         &RulesApi::Change),
       m.Unary<AnyUser>({"/raftkvpb.Rules/Quotas", kInspect, {"raftkv/quotas"}, kWhileStuck},

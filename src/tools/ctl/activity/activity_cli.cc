@@ -12,11 +12,12 @@ namespace {
 class ActivityCommands final : public Subcommands {
  public:
   explicit ActivityCommands(CLI::App* app) : control_(this, app) {
-    Add(app, "slow", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
-        "List the recent slow requests: who sent them, and where the time went",
-        "raftkvctl slow --since 10m",
-        WithArguments([this](const Context& context) { return RunSlow(context, since_ms_); }))
-        ->add_option("--since", since_, "Only from this time on, such as 02:50 or 1h");
+    CLI::App* const slow =
+        Add(app, "slow", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
+            "List the recent slow requests: who sent them, and where the time went",
+            "raftkvctl slow --since 10m",
+            WithArguments([this](const Context& context) { return RunSlow(context, since_ms_); }));
+    cli::AddTimeOption(slow, "--since", &since_ms_, "Only from this time on");
 
     Add(app, "clients", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
         "List the connections, calls, bytes and watches of each client", "raftkvctl clients",
@@ -34,8 +35,9 @@ class ActivityCommands final : public Subcommands {
     usage->add_option("--top", top_, "How many of the largest and of the busiest prefixes to show")
         ->check(CLI::Range(1, 10'000))
         ->capture_default_str();
-    usage->add_option("--since", since_,
-                      "Count the traffic from this time on (default, and at most: 1h)");
+    cli::AddTimeOption(usage, "--since", &since_ms_,
+                       "Count the traffic from this time on, at most an hour ago")
+        ->default_str("1h");
 
     Add(app, "locks", {.topic = HelpTopic::kDiagnostics, .only_reads = true},
         "Show who holds each lock or leads each election, and who waits", "raftkvctl locks jobs/",
@@ -59,9 +61,8 @@ class ActivityCommands final : public Subcommands {
   }
 
   Status ReadArguments(WordEncoding words) {
-    RAFTKV_ASSIGN_OR_RETURN(since_ms_, ParseTimeFlag("--since", since_, 0));
     RAFTKV_ASSIGN_OR_RETURN(prefix_, DecodeWord(prefix_, words));
-    return events_.Resolve();
+    return events_.Check();
   }
 
   int ShowUsage(const Context& context) const {
@@ -72,7 +73,6 @@ class ActivityCommands final : public Subcommands {
     return RunUsage(context, request, since_ms_);
   }
 
-  std::optional<std::string> since_;
   int64_t since_ms_ = 0;
   std::string prefix_;
   uint32_t depth_ = 3;

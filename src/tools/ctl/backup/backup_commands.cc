@@ -121,12 +121,6 @@ void AddComparison(Client* client, bool must_compare, const StatusOr<OwnSeries>&
                   compared.status().message());
 }
 
-StatusOr<backup::Target> ParseTarget(const std::string& to) {
-  const StatusOr<PastPoint> point = ParsePastPoint(to, NowMs());
-  if (!point.ok()) return InvalidArgument("--to: " + point.status().message());
-  return backup::Target{point->time_ms, point->revision};
-}
-
 Status WriteBackupToStandardOutput(store::SnapshotSource* snapshot) {
   BackupPipe pipe(STDOUT_FILENO);
   RAFTKV_RETURN_IF_ERROR(store::WriteSnapshotFile(snapshot, [&pipe](std::string_view piece) {
@@ -323,11 +317,11 @@ int RunBackupRestore(const Output& output, const BackupSourceFlags& source,
     *output.err << "raftkvctl: " << flags.data_dir << " has a node's data, which is kept\n";
     return kExitOk;
   }
-  const StatusOr<backup::Target> target = ParseTarget(flags.to);
-  if (!target.ok()) return FailBy(output, "backup restore", target.status());
+  const backup::Target target =
+      flags.to ? backup::Target{flags.to->time_ms, flags.to->revision} : backup::Target();
   const StatusOr<std::string> done = flags.out.empty()
-                                         ? RestoreToDirectory(output, source, *target, flags)
-                                         : RestoreToFile(output, source, *target, flags.out);
+                                         ? RestoreToDirectory(output, source, target, flags)
+                                         : RestoreToFile(output, source, target, flags.out);
   if (!done.ok()) return FailBy(output, "backup restore", done.status());
   *output.err << "raftkvctl: " << *done << "\n";
   return kExitOk;

@@ -1,11 +1,13 @@
 #include "tools/ctl/undo/moments.h"
 
-#include "common/formats/moment.h"
 #include "revisions.grpc.pb.h"
 #include "tools/ctl/call.h"
 
 namespace raftkv::tools::ctl {
 namespace {
+
+// Asks for the newest revision, whatever this machine's clock says.
+constexpr int64_t kEndOfTimeMs = int64_t{1} << 50;
 
 Status ErrorAboutTimes(const CallResult& result, const std::string& advice) {
   if (result.code == grpc::StatusCode::UNIMPLEMENTED) {
@@ -37,13 +39,11 @@ StatusOr<int64_t> AskRevisionAt(Client* client, const Output& output, int64_t ti
   return response.revision();
 }
 
-int WithRevisionAt(Client* client, const Output& output, const char* command, const std::string& at,
+int WithRevisionAt(Client* client, const Output& output, const char* command, const PastPoint& at,
                    const std::function<int(int64_t revision)>& run) {
-  const StatusOr<int64_t> time_ms = ParseMoment(at, NowMs());
-  if (!time_ms.ok()) {
-    return Fail(output, command, "--at: " + time_ms.status().message(), kExitUsage);
-  }
-  const StatusOr<int64_t> revision = AskRevisionAt(client, output, *time_ms);
+  if (at.revision) return run(*at.revision);
+  const StatusOr<int64_t> revision =
+      AskRevisionAt(client, output, at.time_ms.value_or(kEndOfTimeMs));
   if (!revision.ok()) return Fail(output, command, revision.status().message());
   return run(*revision);
 }

@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <functional>
 #include <map>
-#include <string>
 
+#include "common/formats/moment.h"
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "tools/client/client.h"
@@ -17,9 +17,9 @@ namespace raftkv::tools::ctl {
 // server knows no times. Warns if the answer is an estimate.
 StatusOr<int64_t> AskRevisionAt(Client* client, const Output& output, int64_t time_ms);
 
-// Calls `run` with the revision of the time that was given as --at, or prints why there is none.
+// Calls `run` with the revision of the point that was given as --at, or prints why there is none.
 // Returns the exit code.
-int WithRevisionAt(Client* client, const Output& output, const char* command, const std::string& at,
+int WithRevisionAt(Client* client, const Output& output, const char* command, const PastPoint& at,
                    const std::function<int(int64_t revision)>& run);
 
 // Returns the times of the events' revisions, without those that are not known. Asks even if there

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "common/cli/cli11.h"
+#include "common/cli/point_flag.h"
 #include "common/formats/moment.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/subcommands.h"
@@ -44,7 +45,7 @@ class UndoCli : public Subcommands {
     command->add_flag("--deleted-only", choices_.deleted_only,
                       "Only restore deleted keys, the oldest first; leave existing keys alone");
     CLI::Option* revision = command->add_option("--rev", revision_, "Go back to this revision");
-    AddAtOption(command, &at_, "Go back to this time")->excludes(revision);
+    cli::AddPointOption(command, "--at", &at_, "Go back to this point")->excludes(revision);
     command->add_flag("-y,--yes", is_confirmed_, "Don't ask for confirmation");
     command->add_flag("--dry-run", is_dry_run_, "List all that would change, and change nothing");
     command->add_flag("--keep-new", choices_.keep_new, "Don't delete keys that were created since");
@@ -68,8 +69,8 @@ class UndoCli : public Subcommands {
         return InvalidArgument("the key is empty (--prefix '' is every key)");
       }
       if (key.empty() && has_several) return InvalidArgument("one of the prefixes is empty");
-      if (has_several && at_ && ParseMoment(*at_ + " " + key, NowMs()).ok()) {
-        return InvalidArgument("put the time in quotes: --at '" + *at_ + " " + key + "'");
+      if (has_several && at_ && ParseMoment(at_->text + " " + key, NowMs()).ok()) {
+        return InvalidArgument("put the time in quotes: --at '" + at_->text + " " + key + "'");
       }
       RAFTKV_ASSIGN_OR_RETURN(key, DecodeWord(key, encoding));
     }
@@ -81,17 +82,10 @@ class UndoCli : public Subcommands {
   }
 
   StatusOr<backup::Target> ToTarget() const {
-    backup::Target target;
-    if (at_) {
-      const StatusOr<int64_t> time_ms = ParseMoment(*at_, NowMs());
-      if (!time_ms.ok()) return InvalidArgument("--at: " + time_ms.status().message());
-      target.time_ms = *time_ms;
-    } else if (revision_ > 0) {
-      target.revision = revision_;
-    } else {
-      return InvalidArgument("say how far to go back, with --at TIME or --rev N (at least 1)");
-    }
-    return target;
+    if (at_ && at_->revision) return backup::Target{.revision = at_->revision};
+    if (at_) return backup::Target{.time_ms = at_->time_ms.value_or(NowMs())};
+    if (revision_ > 0) return backup::Target{.revision = revision_};
+    return InvalidArgument("say how far to go back, with --at TIME or --rev N (at least 1)");
   }
 
   int Undo(const Context& c) const {
@@ -117,7 +111,7 @@ class UndoCli : public Subcommands {
     old->keys.reset();
     // Standard output has nothing but the JSON, and still nobody answers without seeing the plan.
     std::ostream* text = c.json ? c.output.err : c.output.out;
-    if (at_) *text << "Going back to " << FormatMoment(*target->time_ms) << ".\n";
+    if (target->time_ms) *text << "Going back to " << FormatMoment(*target->time_ms) << ".\n";
     if (const Status shown = ShowPlan(*old, *plan, is_dry_run_, text); !shown.ok()) {
       return fail(shown);
     }
@@ -138,14 +132,15 @@ class UndoCli : public Subcommands {
       return outcome.changed_meanwhile + outcome.refused == 0 ? kExitOk : kExitFailed;
     }
     // A time such as '10m ago' would be another one by then.
-    const std::string same = at_ ? ", with --at '" + FormatMoment(*target->time_ms) + "'" : "";
+    const std::string same =
+        target->time_ms ? ", with --at '" + FormatMoment(*target->time_ms) + "'" : "";
     return Fail(c.output, "undo",
                 outcome.stopped.message() + ". It is safe to run the undo again" + same,
                 outcome.stopped.code() == Code::kOutcomeUnknown ? kExitUnknown : kExitFailed);
   }
 
   KeySelection typed_;
-  std::optional<std::string> at_;
+  std::optional<cli::GivenPoint> at_;
   int64_t revision_ = 0;
   bool is_confirmed_ = false;
   bool is_dry_run_ = false;

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "backup/rebuild.h"
+#include "common/formats/moment.h"
 #include "common/status.h"
 #include "decode/decoder.h"
 #include "store/kv_store.h"
@@ -16,8 +16,8 @@ namespace raftkv::tools::dump {
 
 struct ChangeQuery {
   ctl::KeySelection keys{.are_prefixes = true};  // empty: all
-  backup::Target since;
-  backup::Target until;
+  PastPoint since;
+  PastPoint until;
   std::string grep;
   bool deleted_only = false;
   std::optional<uint64_t> limit;

@@ -23,7 +23,7 @@ struct StartingPoint {
 
 // Returns them in order, from the last one before `since`.
 std::vector<StartingPoint> StartingPoints(const std::vector<backup::Series>& catalog,
-                                          const backup::Target& since) {
+                                          const PastPoint& since) {
   std::vector<StartingPoint> points;
   for (const backup::Series& series : catalog) {
     for (const backup::FullCopy& copy : series.copies) {
@@ -60,8 +60,8 @@ class ChangesCommand : public Command {
         ->allow_extra_args(false)
         ->take_all();
     app()->add_flag("--hex-input", hex_input_, "Prefixes and patterns are hexadecimal");
-    AddPointOption(app(), "--since", &query_.since, "From this time or revision on");
-    AddPointOption(app(), "--until", &query_.until, "Up to this time or revision");
+    cli::AddPointOption(app(), "--since", &since_, "From this point on");
+    cli::AddPointOption(app(), "--until", &until_, "Up to this point");
     app()->add_option("--grep", query_.grep, "Only if the old or the new value contains this");
     app()->add_flag("--deleted-only", query_.deleted_only, "Only deletions");
     app()
@@ -81,6 +81,9 @@ class ChangesCommand : public Command {
         if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&word));
       }
     }
+    if (since_)
+      query_.since = since_->is_newest() ? PastPoint{.time_ms = NowMs()} : PastPoint(*since_);
+    if (until_) query_.until = *until_;
     query_.decoder = decoder();
     replay_.Imply();
     return replay_.Prepare(/*is_live=*/false);
@@ -156,6 +159,8 @@ class ChangesCommand : public Command {
 
   Input input_;
   ChangeQuery query_;
+  std::optional<cli::GivenPoint> since_;
+  std::optional<cli::GivenPoint> until_;
   bool hex_input_ = false;
   ReplayFlags replay_;
 };

@@ -60,8 +60,8 @@ void Command::AddFillFrom() {
 
 void Command::AddBackupChoice() {
   AddBackupFlags(app_, &backup_.source);
-  AddPointOption(app_, "--backup-at", &backup_.target,
-                 "Read a continuous backup as of this time or revision (default: its end)");
+  cli::AddPointOption(app_, "--backup-at", &backup_at_, "Read a continuous backup as of this point")
+      ->default_str("latest");
 }
 
 void Command::AddAliases() {
@@ -70,11 +70,12 @@ void Command::AddAliases() {
 }
 
 void Command::AimBackupAt(const backup::Target& target) {
-  if (backup_.target.time_ms || backup_.target.revision || !fill_from_.empty()) return;
+  if (backup_at_ || !fill_from_.empty()) return;
   for (Input* input : inputs_) input->AimBackupAt(target);
 }
 
 Status Command::PrepareInputs() {
+  if (backup_at_) backup_.target = {backup_at_->time_ms, backup_at_->revision, std::nullopt};
   for (std::string* path : directories_) {
     *path = NodeDirectoryIn(*path);
     if (!NeedsConversion(*path) || (allows_etcd_ && !EtcdDirectoryOf(*path).empty())) continue;
@@ -91,8 +92,7 @@ Status Command::PrepareInputs() {
     RAFTKV_RETURN_IF_ERROR(
         input->Prepare(scratch_parent_ != nullptr ? *scratch_parent_ : "", backup_));
   }
-  const bool chooses =
-      backup_.target.time_ms || backup_.target.revision || backup_.source.has_choice();
+  const bool chooses = backup_at_ || backup_.source.has_choice();
   if (chooses && !reads_backup && !inputs_.empty()) {
     return InvalidArgument(
         "--backup-at, --backup-history and --series are for a continuous backup, and " +

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/cli/cli11.h"
+#include "common/cli/point_flag.h"
 #include "common/status.h"
 #include "tools/dump/read/input.h"
 #include "tools/dump/report.h"
@@ -103,6 +104,7 @@ class Command {
   std::vector<std::string*> directories_;
   std::vector<Input*> inputs_;
   BackupChoice backup_;
+  std::optional<cli::GivenPoint> backup_at_;
   bool offers_salvage_ = false;
   bool salvages_ = false;
   std::vector<std::string> fill_from_;

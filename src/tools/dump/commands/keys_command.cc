@@ -10,7 +10,7 @@
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/commands/left_out.h"
 #include "tools/dump/read/state_reader.h"
-#include "tools/dump/rebuild/rebuild_flags.h"
+#include "tools/dump/rebuild/timeline.h"
 #include "tools/support/progress.h"
 #include "tools/support/scratch.h"
 #include "tools/support/text.h"
@@ -114,8 +114,9 @@ class KeysCommand : public DirectoryCommand {
                       "Show every stored version, including deletions, newest first");
     options->add_flag("--values", values_, "Show the bytes of values");
     options->add_option("--limit", limit_, "Maximum number of results");
-    options->add_option("--revision", revision_, "As of this revision (0: the newest)");
-    CLI::Option* const at = AddAtOption(options, &at_)->excludes("--revision");
+    options->add_option("--revision,--rev", revision_, "As of this revision (0: the newest)");
+    CLI::Option* const at =
+        cli::AddPointOption(options, "--at", &at_, "As of this point")->excludes("--revision");
     at->description(at->get_description() + ". Implies --replay, except with --live");
     AddReplay();
     AddSalvage();
@@ -134,16 +135,15 @@ class KeysCommand : public DirectoryCommand {
   bool values_ = false;
   std::optional<uint64_t> limit_;
   int64_t revision_ = 0;
-  std::optional<std::string> at_;
-  int64_t at_ms_ = 0;
+  std::optional<cli::GivenPoint> at_;
 };
 
 Status KeysCommand::PrepareOptions() {
   if (revision_ < 0) return Status(Code::kInvalidArgument, "--revision can't be negative");
   if (at_) {
-    RAFTKV_ASSIGN_OR_RETURN(at_ms_, ParseMoment(*at_, NowMs()));
+    revision_ = at_->revision.value_or(0);
     if (!live()) replay_flags().Imply();
-    AimBackupAt({.time_ms = at_ms_});
+    AimBackupAt({.time_ms = at_->time_ms});
   }
   if (revision_ > 0) AimBackupAt({.revision = revision_});
   if (hex_input_) {
@@ -154,10 +154,10 @@ Status KeysCommand::PrepareOptions() {
 }
 
 Status KeysCommand::RunOn(const NodeDirectory& directory, Report* report) {
-  if (at_) {
+  if (at_ && at_->time_ms) {
     RAFTKV_ASSIGN_OR_RETURN(const auto timeline,
                             Timeline::Open(directory, replay_flags().scratch(), "", report));
-    RAFTKV_ASSIGN_OR_RETURN(revision_, timeline->RevisionAt(at_ms_));
+    RAFTKV_ASSIGN_OR_RETURN(revision_, timeline->RevisionAt(*at_->time_ms));
   }
   store::Engine* const engine = StateOf(directory);
   const RebuiltState* const replayed = replayed_state();

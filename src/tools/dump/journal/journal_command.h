@@ -37,7 +37,7 @@ class JournalCommand : public Command {
                                   const std::vector<TimelineEvent>& events) const = 0;
   virtual std::string Heading() const { return ""; }
 
-  Status Prepare() override { return filter_.Resolve(); }
+  Status Prepare() override { return filter_.Check(); }
   Status Run(Report* report) override;
 
   const Journal journal_;

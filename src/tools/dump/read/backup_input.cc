@@ -1,6 +1,5 @@
 #include "tools/dump/read/backup_input.h"
 
-#include <absl/strings/numbers.h>
 #include <absl/strings/str_replace.h>
 
 #include <filesystem>
@@ -39,21 +38,6 @@ void AddBackupFlags(CLI::App* app, ctl::BackupSourceFlags* flags) {
   app->add_option(
       "--backup-history", flags->history,
       "In a continuous backup, use only the cluster history whose id begins with this text");
-}
-
-CLI::Option* AddPointOption(CLI::App* app, const std::string& name, backup::Target* point,
-                            const std::string& description) {
-  const auto read = [name, point](const std::string& text) {
-    if (int64_t revision = 0; absl::SimpleAtoi(text, &revision)) {
-      if (revision < 1) throw CLI::ValidationError(name, "a revision is at least 1");
-      point->revision = revision;
-      return;
-    }
-    const StatusOr<int64_t> time_ms = ParseMoment(text, NowMs());
-    if (!time_ms.ok()) throw CLI::ValidationError(name, time_ms.status().message());
-    point->time_ms = *time_ms;
-  };
-  return app->add_option_function<std::string>(name, read, description);
 }
 
 StatusOr<Json> ConvertBackup(const BackupChoice& choice, const std::string& out) {

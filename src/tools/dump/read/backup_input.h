@@ -21,10 +21,6 @@ bool IsContinuousBackup(const std::string& path);
 
 void AddBackupFlags(CLI::App* app, ctl::BackupSourceFlags* flags);
 
-// Adds an option that takes a time, or a bare number for a revision.
-CLI::Option* AddPointOption(CLI::App* app, const std::string& name, backup::Target* point,
-                            const std::string& description);
-
 // Restores the chosen state into the directory `out`, and describes it. The field "warnings" has
 // lines for the user.
 StatusOr<Json> ConvertBackup(const BackupChoice& choice, const std::string& out);

@@ -1,7 +1,8 @@
 #include "tools/dump/rebuild/rebuild.h"
 
+#include <absl/strings/numbers.h>
+
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <vector>
 
@@ -19,23 +20,11 @@
 
 namespace raftkv::tools::dump {
 
-StatusOr<Target> ParseTarget(const std::string& text) {
-  if (text == "last") return Target{Target::Kind::kLast};
-  if (text == "commit") return Target{Target::Kind::kCommit};
-  const size_t colon = text.find(':');
-  const std::string kind = text.substr(0, colon);
-  Target target;
-  target.kind = kind == "index" ? Target::Kind::kIndex : Target::Kind::kRevision;
-  if (colon != std::string::npos && (kind == "index" || kind == "revision")) {
-    const char* last = text.data() + text.size();
-    const auto [end, error] = std::from_chars(text.data() + colon + 1, last, target.value);
-    if (error == std::errc() && end == last && target.value > 0 && target.value <= INT64_MAX) {
-      return target;
-    }
+StatusOr<Target> ParseIndex(const std::string& text) {
+  if (int64_t index = 0; absl::SimpleAtoi(text, &index) && index > 0) {
+    return Target{Target::Kind::kIndex, static_cast<uint64_t>(index)};
   }
-  return Status(Code::kInvalidArgument, "'" + text +
-                                            "' is not index:NUMBER (of the log), revision:NUMBER "
-                                            "(of the store), time:TIME, commit or last");
+  return InvalidArgument("'" + text + "' is no index of the log; give a number from 1 on");
 }
 
 store::EngineOptions ScratchEngineOptions(const std::string& path) {

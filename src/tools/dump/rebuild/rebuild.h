@@ -36,9 +36,8 @@ struct Target {
   bool IsNewest() const { return kind != Kind::kIndex && kind != Kind::kRevision; }
 };
 
-// Parses "last", "commit", "index:123" or "revision:456". Returns kInvalidArgument for a bare
-// number, because it could be an index or a revision.
-StatusOr<Target> ParseTarget(const std::string& text);
+// Parses the number of a log entry.
+StatusOr<Target> ParseIndex(const std::string& text);
 
 struct RebuildOptions {
   Target target;

@@ -7,28 +7,20 @@
 
 namespace raftkv::tools::dump {
 
-// CLI11 would take an empty text, such as that of an unset shell variable, for no option at all.
-CLI::Option* AddAtOption(CLI::App* app, std::optional<std::string>* at) {
-  return app->add_option_function<std::string>(
-      "--at", [at](const std::string& text) { *at = text; },
-      "As of this time, such as '2027-01-05 14:03', '14:03' or '1h ago'; in local time, unless it "
-      "names a time zone");
-}
-
 void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
   CLI::Option* const to =
-      app->add_option("--to", to_,
-                      "Use the state as of this point: index:NUMBER (of the log), revision:NUMBER "
-                      "(of the store), time:TIME (like --at), commit (the commit index on disk, "
-                      "which may lag behind acknowledged writes) or last (the end of the log)");
+      app->add_option(
+             "--to,--at", to_,
+             "Use the state as of this point: a revision, a time such as '2027-01-05 "
+             "14:03', 14:03 or '1h ago', index:NUMBER (of the log), commit (the commit index "
+             "on disk, which may lag behind acknowledged writes) or last (the end of the log)")
+          ->type_name("TIME");
   if (to_is_required) {
-    to_.clear();
-    to->description(to->get_description() + ". Give this or --at");
+    to->required();
   } else {
     to->capture_default_str();
     app->add_flag("--replay")->description(kAlwaysReplays);
   }
-  AddAtOption(app, &at_)->excludes(to);
   app->add_option("--from-snapshot", options_.snapshot_file,
                   "A snapshot of this cluster (from 'raftkvctl snapshot save') to start from, if "
                   "the log no longer reaches back far enough");
@@ -38,14 +30,16 @@ void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
 }
 
 Status RebuildFlags::Prepare() {
-  constexpr std::string_view kTime = "time:";
-  if (to_.starts_with(kTime)) at_ = to_.substr(kTime.size());
-  if (at_) {
-    RAFTKV_ASSIGN_OR_RETURN(at_ms_, ParseMoment(*at_, NowMs()));
-  } else if (to_.empty()) {
-    return InvalidArgument("--to is required, or --at with a time");
+  if (to_ == "commit") {
+    options_.target = {Target::Kind::kCommit};
+  } else if (constexpr std::string_view kIndex = "index:"; to_.starts_with(kIndex)) {
+    RAFTKV_ASSIGN_OR_RETURN(options_.target, ParseIndex(to_.substr(kIndex.size())));
   } else {
-    RAFTKV_ASSIGN_OR_RETURN(options_.target, ParseTarget(to_));
+    RAFTKV_ASSIGN_OR_RETURN(const PastPoint point, ParsePastPoint(to_, NowMs()));
+    at_ms_ = point.time_ms;
+    if (point.revision) {
+      options_.target = {Target::Kind::kRevision, static_cast<uint64_t>(*point.revision)};
+    }
   }
   RAFTKV_ASSIGN_OR_RETURN(scratch_, ScratchDirectory::Make(scratch_dir_));
   return Status::Ok();

@@ -15,13 +15,9 @@
 
 namespace raftkv::tools::dump {
 
-// Adds --at, whose text goes to `at`.
-CLI::Option* AddAtOption(CLI::App* app, std::optional<std::string>* at);
-
 class RebuildFlags {
  public:
-  // Adds --to, --at, --from-snapshot and --scratch-dir. Unless it or --at is required, --to defaults
-  // to last.
+  // Adds --to, --from-snapshot and --scratch-dir. Unless it is required, --to defaults to last.
   void AddTo(CLI::App* app, bool to_is_required);
 
   // Reads the options and makes the scratch directory. Call it from Command::Prepare.
@@ -41,7 +37,6 @@ class RebuildFlags {
 
  private:
   std::string to_ = "last";
-  std::optional<std::string> at_;
   std::optional<int64_t> at_ms_;
   std::string scratch_dir_;
   RebuildOptions options_;

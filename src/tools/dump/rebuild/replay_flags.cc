@@ -28,7 +28,8 @@ Status ReplayFlags::Prepare(bool is_live) {
 Status ReplayFlags::ReadThrough() {
   if (through_.empty()) return Status::Ok();
   if (!replays_) return InvalidArgument("--through needs --replay");
-  const StatusOr<Target> target = ParseTarget(through_ == "last" ? through_ : "index:" + through_);
+  const StatusOr<Target> target =
+      through_ == "last" ? Target{Target::Kind::kLast} : ParseIndex(through_);
   if (!target.ok()) {
     return InvalidArgument("--through takes an index or 'last', not '" + through_ + "'");
   }

@@ -1,0 +1,40 @@
+#include "common/cli/point_flag.h"
+
+namespace raftkv::cli {
+namespace {
+
+constexpr char kTimeExamples[] = "a time such as '2027-01-05 14:03', 14:03 or '1h ago'";
+
+PastPoint PointOfFlag(const std::string& flag, const std::string& text) {
+  const StatusOr<PastPoint> point = ParsePastPoint(text, NowMs());
+  if (!point.ok()) throw CLI::ValidationError(flag, point.status().message());
+  return *point;
+}
+
+}  // namespace
+
+CLI::Option* AddPointOption(CLI::App* app, const std::string& names,
+                            std::optional<GivenPoint>* point, const std::string& description) {
+  const auto read = [names, point](const std::string& text) {
+    *point = GivenPoint{PointOfFlag(names, text), text};
+  };
+  return app
+      ->add_option_function<std::string>(names, read,
+                                         description + ": a revision, or " + kTimeExamples)
+      ->type_name("TIME");
+}
+
+CLI::Option* AddTimeOption(CLI::App* app, const std::string& name, int64_t* time_ms,
+                           const std::string& description) {
+  const auto read = [name, time_ms](const std::string& text) {
+    const PastPoint point = PointOfFlag(name, text);
+    if (point.revision) {
+      throw CLI::ValidationError(name, "'" + text + "' is a revision; give " + kTimeExamples);
+    }
+    *time_ms = point.time_ms.value_or(NowMs());
+  };
+  return app->add_option_function<std::string>(name, read, description + ": " + kTimeExamples)
+      ->type_name("TIME");
+}
+
+}  // namespace raftkv::cli
