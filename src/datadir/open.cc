@@ -83,17 +83,6 @@ Status CheckBeforeDropping(const store::EngineOptions& engine_options, uint64_t 
   return CheckAndRecover(engine.get(), options).status();
 }
 
-// This follows all checks, so that a directory that they refuse keeps its format.
-Status MigrateIfOld(const std::stop_token& stop, Directory* directory) {
-  std::unique_ptr<store::KvStore>& state = directory->recovered.kv_store;
-  const store::AppliedRecord applied = state->applied();
-  if (applied.layout == store::ValueLayout::kApart) return Status::Ok();
-  state.reset();
-  RAFTKV_RETURN_IF_ERROR(store::MigrateToFormat2(directory->engine.get(), applied, stop));
-  RAFTKV_ASSIGN_OR_RETURN(state, store::KvStore::Open(directory->engine.get()));
-  return Status::Ok();
-}
-
 }  // namespace
 
 StatusOr<Directory> Open(const OpenOptions& options) {
@@ -129,8 +118,17 @@ StatusOr<Directory> Open(const OpenOptions& options) {
   const Clock::time_point recovery_begin = Clock::now();
   RAFTKV_ASSIGN_OR_RETURN(directory.recovered, CheckAndRecover(directory.engine.get(), options));
   directory.recovery_seconds = SecondsSince(recovery_begin);
-  RAFTKV_RETURN_IF_ERROR(MigrateIfOld(options.stop, &directory));
   return directory;
+}
+
+Status MigrateIfOld(const std::stop_token& stop, Directory* directory) {
+  std::unique_ptr<store::KvStore>& state = directory->recovered.kv_store;
+  const store::AppliedRecord applied = state->applied();
+  if (applied.layout == store::ValueLayout::kApart) return Status::Ok();
+  state.reset();
+  RAFTKV_RETURN_IF_ERROR(store::MigrateToFormat2(directory->engine.get(), applied, stop));
+  RAFTKV_ASSIGN_OR_RETURN(state, store::KvStore::Open(directory->engine.get()));
+  return Status::Ok();
 }
 
 }  // namespace raftkv::datadir

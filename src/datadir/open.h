@@ -14,7 +14,7 @@
 namespace raftkv::datadir {
 
 enum class Purpose {
-  // Opens the database for writing, recovers the node's state, and migrates an old format.
+  // Opens the database for writing, and recovers the node's state.
   kStart,
   // Opens it read-only and skips recovery, so that a directory that a start would refuse can be
   // examined. Call Recover to learn whether a start would succeed.
@@ -41,5 +41,9 @@ inline std::string DatabasePath(const std::string& path) { return path + "/db"; 
 // Checks the files of the database, which must exist, and opens it. Takes no lock. A node calls
 // BeginRun next. Errors say what to do; kCorruption means damage.
 StatusOr<Directory> Open(const OpenOptions& options);
+
+// Brings a directory that was opened for kStart to today's format. Call it only when the start is decided,
+// so that a directory that is refused still suits the version that wrote it.
+Status MigrateIfOld(const std::stop_token& stop, Directory* directory);
 
 }  // namespace raftkv::datadir

@@ -384,6 +384,7 @@ Status Starter::Force() {
 
 StatusOr<std::unique_ptr<Started>> Starter::Open() {
   if (!data_) return Status(Code::kInternal, "the directory is not open");
+  RAFTKV_RETURN_IF_ERROR(datadir::MigrateIfOld(stop_, &*data_));
   const Flags& flags = facts_.flags;
   Standing& own = facts_.directory.standing;
   own.worked_ms = std::min(own.worked_ms, world_->WallMs());  // as in Supervisor::NoteWork
