@@ -3,7 +3,7 @@ raftkv_library(raftkv_common
           membership_codec.cc percent.cc random_id.cc standard_streams.cc status.cc text.cc url.cc utf8.cc worker_pool.cc
           formats/base64.cc formats/moment.cc formats/quantities.cc formats/saved_text.cc formats/terminal.cc
           formats/hex.cc formats/written_time.cc errors/wire_texts.cc files/new_file.cc ids/cluster_history.cc progress/work_judge.cc progress/work_meter.cc
-          events/event_file.cc events/events.cc usage/prefix_tree.cc files/spill_files.cc streaming/message_reader.cc
+          events/event_file.cc events/events.cc usage/prefix_tree.cc files/spill_files.cc message_reader.cc
           machine/memory_plan.cc shares/share_ledger.cc machine/buffer_pool.cc
   DEPENDS Threads::Threads OpenSSL::Crypto spdlog::spdlog absl::strings absl::time)
 # The simulator replaces CheckFailed, RandomId and WorkerPool, so each needs an object file of its own.

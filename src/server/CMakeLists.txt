@@ -54,7 +54,7 @@ raftkv_library(raftkv_server
     api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
     api/ranges/range_stream.cc api/read_lanes.cc
     api/kv_api.cc api/lease_api.cc api/local_stream.cc api/locks/lock_api.cc
-    api/maintenance_api.cc api/monitor_api.cc api/node_api.cc api/calls/call_table.cc api/client_services.cc api/response.cc api/renewal_stream.cc api/request_context.cc
+    api/maintenance_api.cc api/monitor/monitor_api.cc api/node_api.cc api/calls/call_table.cc api/client_services.cc api/response.cc api/renewal_stream.cc api/request_context.cc
     api/request_path.cc api/request_rules.cc api/revision_api.cc api/locks/waiting_call.cc api/watch_api.cc
     grpc/client_api.cc grpc/health_service.cc grpc/method_server.cc grpc/reflection_service.cc
     grpc/stall_timer.cc net/connection_room.cc node/memory_keeper.cc

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "common/files/spill_files.h"
-#include "common/streaming/message_reader.h"
+#include "common/message_reader.h"
 #include "store/random_requests.h"
 #include "store/store_harness.h"
 

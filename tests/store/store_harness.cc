@@ -9,7 +9,7 @@
 
 #include "common/check.h"
 #include "common/membership_codec.h"
-#include "common/streaming/message_reader.h"
+#include "common/message_reader.h"
 #include "store/mvcc/whole_records.h"
 #include "store/records/mvcc.h"
 #include "store/records/times.h"

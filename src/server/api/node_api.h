@@ -10,7 +10,7 @@
 #include "server/api/cluster_api.h"
 #include "server/api/maintenance_api.h"
 #include "server/api/monitor/activity_api.h"
-#include "server/api/monitor_api.h"
+#include "server/api/monitor/monitor_api.h"
 #include "server/api/revision_api.h"
 #include "server/config/member_identity.h"
 #include "server/config/options.h"

@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "common/streaming/message_reader.h"
+#include "common/message_reader.h"
 
 namespace raftkv::server {
 namespace {

@@ -1,7 +1,7 @@
 #include "server/api/response.h"
 
+#include "common/message_reader.h"
 #include "common/mutation.h"
-#include "common/streaming/message_reader.h"
 
 namespace raftkv::server {
 

@@ -5,7 +5,7 @@
 #include <memory>
 #include <utility>
 
-#include "common/streaming/message_reader.h"
+#include "common/message_reader.h"
 #include "common/worker_pool.h"
 #include "rpc/connection.h"
 #include "rpc/event_loop.h"

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <utility>
 
+#include "common/message_reader.h"
 #include "common/status.h"
-#include "common/streaming/message_reader.h"
 #include "server/http/http_answer.h"
 
 namespace raftkv::server {

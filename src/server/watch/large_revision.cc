@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "common/streaming/message_reader.h"
+#include "common/message_reader.h"
 
 namespace raftkv::server {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "common/check.h"
 #include "common/etcd_errors.h"
-#include "common/streaming/message_reader.h"
+#include "common/message_reader.h"
 
 namespace raftkv::sim {
 namespace {

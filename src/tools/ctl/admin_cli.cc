@@ -5,12 +5,12 @@
 #include <CLI/CLI.hpp>
 
 #include "tools/ctl/backup/backup_cli.h"
+#include "tools/ctl/backup/snapshot_commands.h"
 #include "tools/ctl/maintenance_commands.h"
-#include "tools/ctl/member_choice.h"
-#include "tools/ctl/member_commands.h"
-#include "tools/ctl/member_set.h"
+#include "tools/ctl/members/member_choice.h"
+#include "tools/ctl/members/member_commands.h"
+#include "tools/ctl/members/member_set.h"
 #include "tools/ctl/sites/site_calls.h"
-#include "tools/ctl/snapshot_commands.h"
 #include "tools/ctl/subcommands.h"
 #include "tools/support/text.h"
 

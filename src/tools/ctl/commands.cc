@@ -6,7 +6,7 @@
 
 #include "tools/client/range_reader.h"
 #include "tools/ctl/call.h"
-#include "tools/ctl/member_choice.h"
+#include "tools/ctl/members/member_choice.h"
 
 namespace raftkv::tools::ctl {
 namespace {

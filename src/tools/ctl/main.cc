@@ -21,7 +21,7 @@
 #include "tools/client/tls_flags.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/commands.h"
-#include "tools/ctl/member_choice.h"
+#include "tools/ctl/members/member_choice.h"
 #include "tools/ctl/migrate/migrate_cli.h"
 #include "tools/ctl/monitor/monitor_cli.h"
 #include "tools/ctl/printer.h"

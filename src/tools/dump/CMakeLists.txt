@@ -41,7 +41,7 @@ raftkv_library(raftkv_dump
     commands/salvage_command.cc
     read/input.cc
     journal/events_command.cc
-    usage/usage_picture.cc
+    commands/usage_picture.cc
     commands/usage_command.cc
     read/account_compare.cc
     commands/sessions_command.cc
@@ -66,35 +66,35 @@ raftkv_library(raftkv_dump
     read/history_reader.cc
     rebuild/timeline.cc
     read/time_of_day.cc
-    remains/chunked_file.cc
-    remains/damaged_blobs.cc
-    remains/damaged_manifest.cc
-    remains/damaged_table.cc
-    remains/etcd_entries.cc
-    remains/etcd_remains.cc
-    remains/key_spans.cc
-    remains/log_remains.cc
-    remains/node_log.cc
-    remains/node_remains.cc
-    remains/snapshot_remains.cc
-    remains/state_remains.cc
-    remains/table_block.cc
-    remains/table_remains.cc
-    salvage/applied_guess.cc
-    salvage/copies.cc
-    salvage/doubtful_replay.cc
-    salvage/doubts.cc
-    salvage/draft.cc
-    salvage/log_write.cc
-    salvage/losses.cc
-    salvage/merge_records.cc
-    salvage/merge_rights.cc
-    salvage/merge_versions.cc
-    salvage/revision_gaps.cc
-    salvage/salvage.cc
-    salvage/settle.cc
-    salvage/sources.cc
-    salvage/garbled_keys.cc
+    ../salvage/remains/chunked_file.cc
+    ../salvage/remains/damaged_blobs.cc
+    ../salvage/remains/damaged_manifest.cc
+    ../salvage/remains/damaged_table.cc
+    ../salvage/remains/etcd_entries.cc
+    ../salvage/remains/etcd_remains.cc
+    ../salvage/remains/key_spans.cc
+    ../salvage/remains/log_remains.cc
+    ../salvage/remains/node_log.cc
+    ../salvage/remains/node_remains.cc
+    ../salvage/remains/snapshot_remains.cc
+    ../salvage/remains/state_remains.cc
+    ../salvage/remains/table_block.cc
+    ../salvage/remains/table_remains.cc
+    ../salvage/applied_guess.cc
+    ../salvage/copies.cc
+    ../salvage/doubtful_replay.cc
+    ../salvage/doubts.cc
+    ../salvage/draft.cc
+    ../salvage/log_write.cc
+    ../salvage/losses.cc
+    ../salvage/merge_records.cc
+    ../salvage/merge_rights.cc
+    ../salvage/merge_versions.cc
+    ../salvage/revision_gaps.cc
+    ../salvage/salvage.cc
+    ../salvage/settle.cc
+    ../salvage/sources.cc
+    ../salvage/garbled_keys.cc
     journal/journal_command.cc
     journal/plots_command.cc
     journal/slow_command.cc

@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "common/streaming/message_reader.h"
+#include "common/message_reader.h"
 #include "server/watch/watch_hub.h"
 #include "store/store_harness.h"
 

@@ -8,7 +8,7 @@
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/fake_service.h"
 #include "tools/ctl/maintenance_commands.h"
-#include "tools/ctl/member_commands.h"
+#include "tools/ctl/members/member_commands.h"
 
 namespace raftkv::tools::ctl {
 namespace {

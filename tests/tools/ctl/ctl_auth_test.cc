@@ -11,8 +11,8 @@
 #include "rpc.grpc.pb.h"
 #include "tools/client/password.h"
 #include "tools/client/watch_client.h"
-#include "tools/ctl/auth_commands.h"
 #include "tools/ctl/fake_service.h"
+#include "tools/ctl/security/auth_commands.h"
 #include "tools/run_program.h"
 
 namespace raftkv::tools::ctl {

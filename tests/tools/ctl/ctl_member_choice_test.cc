@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "tools/ctl/member_choice.h"
+#include "tools/ctl/members/member_choice.h"
 
 namespace raftkv::tools::ctl {
 namespace {

@@ -19,8 +19,8 @@
 #include "store/snapshot/restore.h"
 #include "store/snapshot/snapshot_file.h"
 #include "store/snapshot/snapshot_source.h"
+#include "tools/ctl/backup/snapshot_commands.h"
 #include "tools/ctl/fake_service.h"
-#include "tools/ctl/snapshot_commands.h"
 #include "wal/log_store.h"
 
 namespace raftkv::tools::ctl {

@@ -6,7 +6,7 @@
 #include "server/api/cluster_api.h"
 #include "server/api/maintenance_api.h"
 #include "server/api/monitor/activity_api.h"
-#include "server/api/monitor_api.h"
+#include "server/api/monitor/monitor_api.h"
 #include "server/api/revision_api.h"
 
 namespace raftkv::server {

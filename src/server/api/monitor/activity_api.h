@@ -16,7 +16,7 @@
 #include "server/activity/event_journal.h"
 #include "server/activity/trend_history.h"
 #include "server/admission/rooms/places.h"
-#include "server/api/monitor_api.h"
+#include "server/api/monitor/monitor_api.h"
 #include "server/api/request_path.h"
 
 namespace raftkv::server {

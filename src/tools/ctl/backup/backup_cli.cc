@@ -3,7 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
-#include "tools/ctl/member_choice.h"
+#include "tools/ctl/members/member_choice.h"
 
 namespace raftkv::tools::ctl {
 

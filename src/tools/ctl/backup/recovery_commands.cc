@@ -17,7 +17,7 @@
 #include "recovery.grpc.pb.h"
 #include "store/engine/directory_lock.h"
 #include "tools/ctl/call.h"
-#include "tools/ctl/member_choice.h"
+#include "tools/ctl/members/member_choice.h"
 #include "tools/ctl/subcommands.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "tools/ctl/backup_download.h"
+#include "tools/ctl/backup/backup_download.h"
 #include "tools/support/progress.h"
 #include "tools/support/scratch.h"
 

@@ -11,7 +11,7 @@
 #include "common/url.h"
 #include "tools/ctl/backup/recovery_commands.h"
 #include "tools/ctl/call.h"
-#include "tools/ctl/member_choice.h"
+#include "tools/ctl/members/member_choice.h"
 #include "tools/ctl/monitor/overview.h"
 #include "tools/ctl/sites/site_calls.h"
 #include "tools/ctl/sites/site_warnings.h"

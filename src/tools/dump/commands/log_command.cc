@@ -7,7 +7,7 @@
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/read/log_reader.h"
-#include "tools/dump/remains/etcd_entries.h"
+#include "tools/salvage/remains/etcd_entries.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
 

@@ -14,7 +14,7 @@
 
 #include "tools/dump/rebuild/out_directory.h"
 #include "tools/dump/rebuild/rebuild.h"
-#include "tools/dump/salvage/salvage.h"
+#include "tools/salvage/salvage.h"
 #include "tools/support/new_cluster.h"
 #include "tools/support/output_file.h"
 #include "tools/support/progress.h"

@@ -11,7 +11,7 @@
 #include "store/files/engine_files.h"
 #include "tools/dump/child.h"
 #include "tools/dump/rebuild/rebuild.h"
-#include "tools/dump/salvage/salvage.h"
+#include "tools/salvage/salvage.h"
 #include "tools/support/backup_file.h"
 #include "tools/support/new_cluster.h"
 #include "tools/support/progress.h"

@@ -1,0 +1,253 @@
+#include "tools/ctl/members/member_set.h"
+
+#include <CLI/CLI.hpp>
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+#include <iostream>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/url.h"
+#include "tools/ctl/call.h"
+#include "tools/ctl/members/member_commands.h"
+#include "tools/support/text.h"
+
+namespace raftkv::tools::ctl {
+namespace {
+
+constexpr char kMemberSet[] = "member set";
+constexpr std::chrono::milliseconds kMemberSetPause(500);
+
+StatusOr<std::vector<NewMember>> ParseWantedMembers(const std::string& list) {
+  std::vector<NewMember> wanted;
+  std::vector<std::string> urls;
+  for (const std::string& part : SplitCommas(list)) {
+    const size_t equals = part.find('=');
+    if (equals == std::string::npos || equals == 0) {
+      return InvalidArgument("'" + part + "' is not name=http://host:port");
+    }
+    RAFTKV_ASSIGN_OR_RETURN(const Url url, ParseReachableUrl(part.substr(equals + 1)));
+    if (std::ranges::count(urls, url.ToString()) > 0) {
+      return InvalidArgument(url.ToString() + " is listed twice; every member needs its own URL");
+    }
+    urls.push_back(url.ToString());
+    // As in --initial-cluster, a member with several URLs is named once for each.
+    const std::string name = part.substr(0, equals);
+    auto member = std::ranges::find(wanted, name, &NewMember::name);
+    if (member == wanted.end()) member = wanted.insert(member, {name, {}});
+    member->peer_urls.push_back(urls.back());
+  }
+  if (wanted.empty()) return InvalidArgument("list the members: name=http://host:port,...");
+  return wanted;
+}
+
+// Says what separates the cluster from the list. Members are matched by their peer URLs, because
+// one that has never started has no name.
+struct MemberDifference {
+  std::vector<NewMember> missing;
+  std::vector<std::string> listed_learners;
+  std::vector<etcdserverpb::Member> unlisted;
+};
+
+// Returns an error if the list looks like a mistake, or can't be compared.
+StatusOr<MemberDifference> CompareMembers(const etcdserverpb::MemberListResponse& cluster,
+                                          const std::vector<NewMember>& wanted) {
+  MemberDifference difference{wanted, {}, {}};
+  bool keeps_voter = false;
+  for (const etcdserverpb::Member& member : cluster.members()) {
+    if (member.peerurls().empty()) {
+      return InvalidArgument(
+          "authentication is on; log in as root with --user, or with RAFTKVCTL_USER and "
+          "RAFTKVCTL_PASSWORD");
+    }
+    const auto listed = std::ranges::find_if(wanted, [&](const NewMember& each) {
+      return std::ranges::find_first_of(each.peer_urls, member.peerurls()) != each.peer_urls.end();
+    });
+    if (listed != wanted.end()) {
+      std::erase_if(difference.missing,
+                    [&](const NewMember& each) { return each.name == listed->name; });
+      if (member.islearner() && !member.is_standby())
+        difference.listed_learners.push_back(listed->name);
+      keeps_voter = keeps_voter || !member.islearner();
+    } else if (std::ranges::count(wanted, member.name(), &NewMember::name) > 0) {
+      return InvalidArgument("the member " + member.name() + " has the peer URL " +
+                             member.peerurls(0) +
+                             "; correct the list, or move it with raftkvctl member update");
+    } else {
+      difference.unlisted.push_back(member);
+    }
+  }
+  if (!keeps_voter) {
+    return InvalidArgument(
+        "the list has none of the cluster's voters; check it and --endpoints. To replace all "
+        "members, add the new ones first");
+  }
+  const bool has_sites = std::ranges::any_of(
+      cluster.members(), [](const etcdserverpb::Member& member) { return !member.site().empty(); });
+  if (has_sites && !difference.missing.empty()) {
+    return InvalidArgument("the list can't say at which site " + difference.missing.front().name +
+                           " is; add it with raftkvctl member add --site, or member replace");
+  }
+  return difference;
+}
+
+// Each step begins with a fresh list of members. So a lost answer does no harm, and an interrupted
+// run can be repeated.
+class MemberSetter {
+ public:
+  MemberSetter(Client* client, const Output& output, std::vector<NewMember> wanted)
+      : client_(client), output_(output), wanted_(std::move(wanted)) {}
+
+  int Run(std::chrono::milliseconds timeout) {
+    const auto deadline = client_->clock()->Now() + timeout;
+    std::string said;
+    while (true) {
+      const Step step = TakeStep();
+      if (step == Step::kFinished) return kExitOk;
+      if (step == Step::kChanged) obstacle_ = "the time is up";
+      if (step == Step::kRefused || client_->clock()->Now() >= deadline) break;
+      if (step == Step::kChanged) continue;
+      if (std::exchange(said, obstacle_) != obstacle_) {
+        *output_.err << "Waiting: " << obstacle_ << "\n";
+      }
+      client_->clock()->SleepFor(kMemberSetPause);
+    }
+    if (!may_have_changed_) return Fail(output_, kMemberSet, "nothing was changed: " + obstacle_);
+    return Fail(output_, kMemberSet,
+                "not finished: " + obstacle_ + ". Run the same command again to go on",
+                kExitUnknown);
+  }
+
+ private:
+  enum class Step { kFinished, kChanged, kBlocked, kRefused };
+
+  Step TakeStep() {
+    etcdserverpb::MemberListResponse cluster;
+    if (const CallResult listed = ListMembers(client_, &cluster);
+        listed.verdict != Verdict::kDone) {
+      return Blocked("can't list the members", listed);
+    }
+    const StatusOr<MemberDifference> difference = CompareMembers(cluster, wanted_);
+    if (!difference.ok()) {
+      obstacle_ = difference.status().message();
+      return Step::kRefused;
+    }
+    // Learners go first. They don't count, and may hold the place that a new member needs.
+    for (const etcdserverpb::Member& member : difference->unlisted) {
+      if (member.islearner()) return Remove(member);
+    }
+    if (!difference->missing.empty()) return Add(difference->missing.front());
+    if (difference->unlisted.empty()) {
+      *output_.out << output_.printer->MemberList(cluster);
+      return Step::kFinished;
+    }
+    if (!difference->listed_learners.empty()) {
+      obstacle_ = "no voter is removed until " + difference->listed_learners.front() +
+                  " votes; see that it runs";
+      return Step::kBlocked;
+    }
+    // Then voters that are down. The leader counts one as running for a moment after it has
+    // stopped, and would let a running one go that the majority needs.
+    const auto& unlisted = difference->unlisted;
+    return Remove(*std::find_if(unlisted.begin(), unlisted.end() - 1,
+                                [this](const auto& member) { return !Answers(member); }));
+  }
+
+  bool Answers(const etcdserverpb::Member& member) {
+    return std::ranges::any_of(member.clienturls(), [this](const std::string& url) {
+      const StatusOr<std::vector<std::string>> endpoints = ParseEndpoints(url);
+      etcdserverpb::StatusResponse status;
+      return endpoints.ok() &&
+             AskStatus(client_, endpoints->front(), &status).verdict == Verdict::kDone;
+    });
+  }
+
+  Step Add(const NewMember& member) {
+    etcdserverpb::MemberAddRequest request;
+    for (const std::string& url : member.peer_urls) request.add_peerurls(url);
+    etcdserverpb::MemberAddResponse response;
+    return Change(
+        Bind<etcdserverpb::Cluster>(&etcdserverpb::Cluster::Stub::MemberAdd, request, &response),
+        "can't add " + member.name,
+        "Added " + member.name + ", which votes once it has started and caught up");
+  }
+
+  Step Remove(const etcdserverpb::Member& member) {
+    etcdserverpb::MemberRemoveRequest request;
+    request.set_id(member.id());
+    etcdserverpb::MemberRemoveResponse response;
+    const std::string& name = member.name().empty() ? member.peerurls(0) : member.name();
+    return Change(
+        Bind<etcdserverpb::Cluster>(&etcdserverpb::Cluster::Stub::MemberRemove, request, &response),
+        "can't remove " + name, "Removed " + name);
+  }
+
+  Step Change(const Client::Rpc& rpc, const std::string& failure, const std::string& success) {
+    const CallResult result = client_->Change(rpc);
+    may_have_changed_ = may_have_changed_ || result.verdict != Verdict::kFailed;
+    if (result.verdict != Verdict::kDone) return Blocked(failure, result);
+    *output_.err << success << "\n";
+    return Step::kChanged;
+  }
+
+  Step Blocked(const std::string& what, const CallResult& result) {
+    obstacle_ = what + ": " + result.error;
+    const bool is_final = result.code == grpc::StatusCode::PERMISSION_DENIED ||
+                          result.code == grpc::StatusCode::UNAUTHENTICATED ||
+                          result.code == grpc::StatusCode::INVALID_ARGUMENT;
+    return is_final ? Step::kRefused : Step::kBlocked;
+  }
+
+  Client* const client_;
+  const Output output_;
+  const std::vector<NewMember> wanted_;
+  std::string obstacle_;
+  bool may_have_changed_ = false;
+};
+
+}  // namespace
+
+void AddMemberSetCommand(CLI::App* group, Subcommands* commands) {
+  struct Arguments {
+    std::string members;
+    std::string timeout = "10m";
+    std::string needed_file;
+  };
+  const auto given = std::make_shared<Arguments>();
+  const auto run = [given](const Subcommands::Context& c) {
+    StatusOr<std::vector<NewMember>> wanted = ParseWantedMembers(given->members);
+    if (!wanted.ok()) return UsageError(c.output, "member set: " + wanted.status().message());
+    const std::optional<uint64_t> ms = ParseDurationMs(given->timeout);
+    if (!ms) {
+      return UsageError(c.output,
+                        "--timeout: '" + given->timeout + "' is not a duration (such as 5m)");
+    }
+    return MemberSetter(c.client, c.output, *std::move(wanted)).Run(std::chrono::milliseconds(*ms));
+  };
+  CLI::App* set = commands->Add(
+      group, "set",
+      "Add the listed members that are missing, and remove all others, one at a time. No voter is "
+      "removed until all listed members vote. If interrupted, run it again",
+      "raftkvctl member set "
+      "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380",
+      run);
+  set->add_option("members", given->members, "All members: name=peer-url,...")->required();
+  set->add_option("--timeout", given->timeout, "How long to keep trying")->capture_default_str();
+  set->add_option("--only-if-exists", given->needed_file,
+                  "Do nothing, and succeed, unless this file exists: for a hook that also runs "
+                  "before the cluster is installed")
+      ->envname("RAFTKVCTL_ONLY_IF_EXISTS");
+  // This ends the program before it reads its certificates, which may not exist yet either.
+  set->callback([given] {
+    std::error_code error;
+    const std::string& file = given->needed_file;
+    if (file.empty() || std::filesystem::exists(file, error) || error) return;
+    std::cerr << "Nothing was done, because " << file << " does not exist\n";
+    throw CLI::Success();
+  });
+}
+
+}  // namespace raftkv::tools::ctl
