@@ -7,7 +7,6 @@
 #include <string_view>
 #include <utility>
 
-#include <fmt/core.h>
 #include <rocksdb/write_batch.h>
 
 #include "common/events/events.h"
