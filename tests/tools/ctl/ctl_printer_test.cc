@@ -333,7 +333,8 @@ TEST(Text, Durations) {
   EXPECT_EQ(ParseDurationMs("500ms"), 500u);
   EXPECT_EQ(ParseDurationMs("1.5m"), 90'000u);
   EXPECT_EQ(ParseDurationMs("2"), 2000u);
-  for (const char* bad : {"", "s", "-1s", "0", "5 s", "5x", "nan", "inf", "1e300s"}) {
+  EXPECT_EQ(ParseDurationMs("5 s"), 5000u);
+  for (const char* bad : {"", "s", "-1s", "0", "5M", "5x", "nan", "inf", "1e300s"}) {
     EXPECT_FALSE(ParseDurationMs(bad)) << bad;
   }
 }
