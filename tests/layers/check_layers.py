@@ -38,7 +38,7 @@ IMPURE_COMMON = frozenset(["common/cli/help.h", "common/cli/parse.h", "common/lo
                            "common/files/new_file.h", "common/random_id.h", "common/stop.h", "common/formats/terminal.h", "common/worker_pool.h"])
 
 INTRINSICS = frozenset(["nmmintrin.h", "immintrin.h", "arm_acle.h", "sys/auxv.h"])
-OPENSSL = frozenset(["openssl/asn1.h", "openssl/evp.h"])  # for UTF-8 and hashes
+OPENSSL = frozenset(["openssl/asn1.h", "openssl/crypto.h", "openssl/err.h", "openssl/evp.h"])  # UTF-8, hex, hashes
 POSIX = frozenset("""
 dirent.h fcntl.h poll.h pthread.h signal.h sys/file.h sys/resource.h sys/mman.h sys/socket.h
 sys/stat.h sys/statvfs.h sys/time.h sys/types.h sys/uio.h sys/un.h sys/wait.h unistd.h netdb.h netinet/in.h
@@ -78,7 +78,7 @@ SERVER = ["etcd", "tls", "rpc", "server/auth", "server/config", "server/net", "s
           "server/metrics", "server/activity", "server/api",
           "server/api/calls", "server/api/quotas", "server/grpc", "server/http", "server/node", "server"]
 COMMON_SYSTEM = "(" + "|".join(map(re.escape, [*INTRINSICS, *OPENSSL])) + (
-    r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|regex\.h|sys/syscall\.h|unistd\.h"
+    r"|spdlog/.*|fmt/core\.h|absl/(strings|time)/.*|pthread\.h|sys/syscall\.h|unistd\.h"
     r"|google/protobuf/text_format\.h)")
 STORE_SYSTEM = r"(rocksdb|google/protobuf|openssl)/.*|(xxhash|zstd)\.h"
 

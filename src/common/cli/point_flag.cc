@@ -5,8 +5,7 @@ namespace {
 
 constexpr char kTimeExamples[] = "a time such as '2027-01-05 14:03', 14:03 or '1h ago'";
 
-PastPoint PointOfFlag(const std::string& flag, const std::string& text) {
-  const StatusOr<PastPoint> point = ParsePastPoint(text, NowMs());
+PastPoint PointOfFlag(const std::string& flag, const StatusOr<PastPoint>& point) {
   if (!point.ok()) throw CLI::ValidationError(flag, point.status().message());
   return *point;
 }
@@ -16,7 +15,7 @@ PastPoint PointOfFlag(const std::string& flag, const std::string& text) {
 CLI::Option* AddPointOption(CLI::App* app, const std::string& names,
                             std::optional<GivenPoint>* point, const std::string& description) {
   const auto read = [names, point](const std::string& text) {
-    *point = GivenPoint{PointOfFlag(names, text), text};
+    *point = GivenPoint{PointOfFlag(names, ParsePastPoint(text, NowMs())), text};
   };
   return app
       ->add_option_function<std::string>(names, read,
@@ -24,10 +23,21 @@ CLI::Option* AddPointOption(CLI::App* app, const std::string& names,
       ->type_name("TIME");
 }
 
+CLI::Option* AddAtOption(CLI::App* app, std::optional<GivenPoint>* point,
+                         const std::string& description) {
+  const auto read = [point](const std::string& text) {
+    *point = GivenPoint{PointOfFlag("--at", ParseMarkedPoint(text, NowMs())), text};
+  };
+  return app
+      ->add_option_function<std::string>("--at", read,
+                                         description + ": revision:NUMBER, or " + kTimeExamples)
+      ->type_name("TIME");
+}
+
 CLI::Option* AddTimeOption(CLI::App* app, const std::string& name, int64_t* time_ms,
                            const std::string& description) {
   const auto read = [name, time_ms](const std::string& text) {
-    const PastPoint point = PointOfFlag(name, text);
+    const PastPoint point = PointOfFlag(name, ParsePastPoint(text, NowMs()));
     if (point.revision) {
       throw CLI::ValidationError(name, "'" + text + "' is a revision; give " + kTimeExamples);
     }

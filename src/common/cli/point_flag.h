@@ -18,7 +18,11 @@ struct GivenPoint : PastPoint {
 CLI::Option* AddPointOption(CLI::App* app, const std::string& names,
                             std::optional<GivenPoint>* point, const std::string& description);
 
-// Does the same where revisions have no meaning.
+// Adds --at, which takes what ParseMarkedPoint does, to a command that has another way to give a revision.
+CLI::Option* AddAtOption(CLI::App* app, std::optional<GivenPoint>* point,
+                         const std::string& description);
+
+// Adds a flag for a time, where revisions have no meaning.
 CLI::Option* AddTimeOption(CLI::App* app, const std::string& name, int64_t* time_ms,
                            const std::string& description);
 

@@ -1,9 +1,8 @@
 #include "common/formats/hex.h"
 
-#include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
-
-#include <algorithm>
+#include <openssl/crypto.h>
+#include <openssl/err.h>
 
 namespace raftkv {
 
@@ -12,11 +11,14 @@ std::string Hex(std::string_view bytes) {
 }
 
 std::optional<std::string> FromHex(std::string_view digits) {
-  // Debian 12's Abseil does not check its input.
-  if (digits.size() % 2 != 0 || !std::ranges::all_of(digits, absl::ascii_isxdigit)) {
-    return std::nullopt;
-  }
-  return absl::HexStringToBytes({digits.data(), digits.size()});
+  // Abseil's decoder has another form in each of Debian's releases.
+  std::string bytes(digits.size() / 2, '\0');
+  size_t size = 0;
+  const int is_hex = OPENSSL_hexstr2buf_ex(reinterpret_cast<unsigned char*>(bytes.data()),
+                                           bytes.size(), &size, std::string(digits).c_str(), '\0');
+  ERR_clear_error();  // a later call of TLS on this thread would take the error for its own
+  if (is_hex != 1 || 2 * size != digits.size()) return std::nullopt;
+  return bytes;
 }
 
 }  // namespace raftkv

@@ -234,6 +234,16 @@ StatusOr<PastPoint> ParsePastPoint(std::string_view text, int64_t now_ms) {
   return PastPoint{.time_ms = time_ms};
 }
 
+StatusOr<PastPoint> ParseMarkedPoint(std::string_view text, int64_t now_ms) {
+  const std::string word = absl::AsciiStrToLower(WithoutWrapping(text));
+  if (word == "now") return PastPoint{.time_ms = now_ms};
+  if (int64_t number = 0; absl::SimpleAtoi(word, &number)) {
+    return InvalidArgument(fmt::format(
+        "'{0}' is ambiguous; write revision:{0}, or a whole time in quotes, like '14:03'", word));
+  }
+  return ParsePastPoint(text, now_ms);
+}
+
 std::string FormatMoment(int64_t time_ms) { return WrittenZone().Format(time_ms); }
 
 std::string FormatMomentInUtc(int64_t time_ms) {

@@ -29,6 +29,9 @@ struct PastPoint {
 };
 // Parses a revision or a time, which may begin with "revision:" or "time:", or the word "latest".
 StatusOr<PastPoint> ParsePastPoint(std::string_view text, int64_t now_ms);
+// Does the same where a bare number could be meant otherwise: as an index of the log, or as a piece of a
+// time that lacks its quotes. A revision then needs its "revision:", and "now" is a time like any other.
+StatusOr<PastPoint> ParseMarkedPoint(std::string_view text, int64_t now_ms);
 
 // Return a text such as "2027-01-05 14:03:07.500 +01:00", which ParseMoment reads.
 std::string FormatMoment(int64_t time_ms);

@@ -43,7 +43,13 @@ StatusOr<std::string> LoadConfigFile(const std::string& path) {
 
 // `line` is the one that has the setting, with its stray spaces.
 Status CheckWrittenValue(const std::string& line, const Setting& setting, bool is_yaml) {
-  std::string written = line.substr(line.find(is_yaml ? ':' : '=') + 1);
+  const size_t value_at = line.find(is_yaml ? ':' : '=') + 1;
+  std::string written = line.substr(value_at);
+  const std::string key = line.substr(0, value_at);
+  if (backup::WithoutInvisibles(key) != key ||
+      (is_yaml && !written.starts_with(' ') && TrimStraySpaces(written) != written)) {
+    RAFTKV_RETURN_IF_ERROR(CheckNoDataDependsOnKey(setting));
+  }
   if (is_yaml && !written.starts_with(' ')) return Status::Ok();  // as written, it is no value
   if (!setting.value.contains('#')) written = written.substr(0, written.find('#'));
   absl::StripAsciiWhitespace(&written);

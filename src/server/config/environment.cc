@@ -1,6 +1,7 @@
 #include "server/config/environment.h"
 
 #include <map>
+#include <set>
 #include <string_view>
 
 #include "server/config/stray_spaces.h"
@@ -25,6 +26,7 @@ std::string FlagOf(std::string_view variable) {
 StatusOr<Environment> ReadEnvironment(const KnownFlags& flags, const Settings& command_line,
                                       const char* const* variables) {
   std::map<std::string, std::string> values;  // by variable, as they are written
+  std::set<std::string> with_stray_space;     // in their names
   for (; variables != nullptr && *variables != nullptr; ++variables) {
     std::string_view variable(*variables);
     // A file of variables that was saved on Windows leaves it there.
@@ -33,6 +35,7 @@ StatusOr<Environment> ReadEnvironment(const KnownFlags& flags, const Settings& c
     if (equals == std::string_view::npos) continue;
     const std::string name = TrimStraySpaces(std::string(variable.substr(0, equals)));
     if (!name.starts_with(kPrefix)) continue;
+    if (name != variable.substr(0, equals)) with_stray_space.insert(name);
     const std::string value(variable.substr(equals + 1));
     if (!TrimStraySpaces(value).empty()) values.emplace(name, value);
   }
@@ -48,6 +51,8 @@ StatusOr<Environment> ReadEnvironment(const KnownFlags& flags, const Settings& c
     } else if (command_line.Find(flag->second.name) == nullptr && (!has_config || is_config)) {
       const Setting setting{flag->second.name, TrimStraySpaces(value), variable};
       if (setting.value != value) RAFTKV_RETURN_IF_ERROR(CheckNoDataDependsOn(value, setting));
+      if (with_stray_space.contains(variable))
+        RAFTKV_RETURN_IF_ERROR(CheckNoDataDependsOnKey(setting));
       found.settings.all.push_back(setting);
       found.used.push_back(variable);
     }

@@ -104,7 +104,8 @@ class YamlReader {
     const std::string& flag = flags_->at(known->second).name;
     // The file has durations as numbers of nanoseconds. These are the ones that have an effect.
     const bool is_duration = flag == "watch-progress-notify-interval" ||
-                             flag == "corrupt-check-time" || flag.contains("warning-");
+                             (flag == "corrupt-check-time" && key != "corrupt-check-time-s") ||
+                             flag.contains("warning-");
     if (double number = 0; is_duration && absl::SimpleAtod(value, &number)) {
       value = fmt::format("{:.0f}ns", number);
     }

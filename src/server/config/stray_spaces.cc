@@ -133,15 +133,32 @@ std::string TrimStraySpaces(const std::string& text) {
 }
 
 Status CheckNoDataDependsOn(const std::string& written, const Setting& setting) {
-  const bool is_in_use = setting.name == "initial-cluster-token" ||
-                         absl::StartsWithIgnoreCase(setting.value, "s3://") ||
-                         PathExists(setting.name == "name" ? written + ".raftkv" : written);
+  const bool is_in_use =
+      setting.name == "initial-cluster-token" ||
+      absl::StartsWithIgnoreCase(setting.value, "s3://") ||
+      (setting.name == "name" ? PathExists(written + ".raftkv") || PathExists(written + ".etcd")
+                              : PathExists(written));
   if (!is_in_use) return Status::Ok();
   return InvalidArgument(
       "'" + setting.key + "' would be read as '" + absl::CEscape(setting.value) +
       "', but data may depend on '" + absl::CEscape(written) +
       "', with its no-break space, invisible character, backslash or quotes. Give the one that you "
       "mean in 'single quotes' in a config file, or on the command line");
+}
+
+Status CheckNoDataDependsOnKey(const Setting& setting) {
+  if (setting.name != "data-dir" && setting.name != "name") return Status::Ok();
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator(".", error)) {
+    if (entry.path().extension() != ".raftkv" && entry.path().extension() != ".etcd") continue;
+    return InvalidArgument(
+        "'" + setting.key +
+        "' has a no-break space or an invisible character beside it, so the data "
+        "may be in " +
+        entry.path().string() +
+        ". Type the setting anew, and let data-dir name the directory with the data");
+  }
+  return Status::Ok();
 }
 
 }  // namespace raftkv::server

@@ -19,5 +19,8 @@ std::string TrimStraySpaces(const std::string& text);
 // Refuses a setting that is not read as it is `written`, if data may be stored under what is written.
 // Releases up to 0.5.0 used that, so the node would start without its data, or in another cluster.
 Status CheckNoDataDependsOn(const std::string& written, const Setting& setting);
+// Does the same for a setting whose key is not read as it is written. Those releases ignored it, and may have
+// stored their data in a default directory.
+Status CheckNoDataDependsOnKey(const Setting& setting);
 
 }  // namespace raftkv::server

@@ -209,7 +209,7 @@ void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
   CLI::Option* revision =
       compact->add_option("revision", flags->compact_revision,
                           "The oldest revision that stays readable; 'now' means the current one");
-  cli::AddPointOption(compact, "--at", &flags->compact_at, "Keep the key history since this point")
+  cli::AddAtOption(compact, &flags->compact_at, "Keep the key history since this point")
       ->excludes(revision);
   compact->add_flag("--physical", flags->compact_physical,
                     "Wait until the old versions have been removed");

@@ -119,7 +119,7 @@ void AddGetArguments(CLI::App* app, GetFlags* flags) {
   app->add_option("--limit", flags->limit, "Maximum number of keys (0: all)");
   CLI::Option* revision =
       app->add_option("--rev", flags->revision, "As of this revision (0: the newest)");
-  cli::AddPointOption(app, "--at", &flags->at, "As of this point")->excludes(revision);
+  cli::AddAtOption(app, &flags->at, "As of this point")->excludes(revision);
   app->add_flag("--keys-only", flags->keys_only, "Keys without values");
   app->add_flag("--count-only", flags->count_only, "Only how many keys there are");
   app->add_flag("--print-value-only", flags->print_value_only,
@@ -143,7 +143,7 @@ void AddWatchOptions(CLI::App* app, WatchFlags* flags) {
   AddRangeFlags(app, &flags->keys, "Watch");
   CLI::Option* revision = app->add_option("--rev", flags->revision,
                                           "Start with the changes of this revision (0: from now)");
-  cli::AddPointOption(app, "--at", &flags->at, "Start with the first change after this point")
+  cli::AddAtOption(app, &flags->at, "Start with the first change after this point")
       ->excludes(revision);
   app->add_flag("--times", flags->times, "Also print when each change was made");
   app->add_flag("--prev-kv", flags->prev_kv, "Also print the key and value before each change");

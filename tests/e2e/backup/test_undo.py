@@ -68,7 +68,9 @@ def test_get_and_watch_take_a_time(node, client):
     later = moment()
     assert raftkvctl([node], "get", "timed", "--at", then) == "timed\nold\n"
     assert raftkvctl([node], "get", "timed", "--at", "latest") == "timed\nnew\n"
-    assert raftkvctl([node], "get", "timed", "--at", "1") == ""
+    assert raftkvctl([node], "get", "timed", "--at", "revision:1") == ""
+    for words in (["compact", "--at", "1403"], ["undo", "--prefix", "app/", "--at", "2", "pm", "--yes"]):
+        assert "is ambiguous" in raftkvctl([node], *words, code=2)
     with running(node, "watch", "timed", "--at", then) as watch:
         assert [watch.stdout.readline() for _ in range(3)] == ["PUT\n", "timed\n", "new\n"]
     with running(node, "watch", "timed", "--at", then, "--times") as watch:

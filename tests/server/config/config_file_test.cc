@@ -35,6 +35,11 @@ class ConfigFormatsTest : public DirectoryFixture {
   const KnownFlags flags_ = AllFlags();
 };
 
+TEST_F(ConfigFormatsTest, InYamlANumberHasTheUnitOfTheKeyAsItIsWritten) {
+  for (const char* text : {"corrupt-check-time-s: 3600\n", "corrupt-check-time: 3600000000000\n"})
+    EXPECT_EQ(ParseFlags({Write(text)})->options.corrupt_check_time_s, 3600u) << text;
+}
+
 TEST_F(ConfigFormatsTest, TomlIsReadAsItsSpecificationSays) {
   EXPECT_EQ(Read("name = \"z\\u00fcrich\"\ndata-dir = 'a#\\b'\nmax-txn-ops = 1_000\n"
                  "cors = [\n  \"http://a\", # first\n  \"http://b\",\n]\nauto-tls = false\n"),

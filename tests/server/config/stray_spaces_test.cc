@@ -79,6 +79,16 @@ TEST_F(StraySpacesTest, ANodeDoesNotStartBesideTheDirectoryThatItHasUsed) {
   EXPECT_EQ(DirectoryOf("data-dir = '@/d'"), Filled("@/d"));
 }
 
+TEST_F(StraySpacesTest, ANodeDoesNotLeaveTheDefaultDirectoryThatAnIgnoredKeyHasLedTo) {
+  std::filesystem::create_directory(dir_ + "/default.raftkv");
+  const std::filesystem::path before = std::filesystem::current_path();
+  std::filesystem::current_path(dir_);
+  for (const char* text : {"ETCD_DATA_DIR~=@/d", "~~data-dir: @/d", "data-dir:~@/d", "name~= n"})
+    EXPECT_THAT(DirectoryOf(text), testing::HasSubstr("may be in ./default.raftkv")) << text;
+  EXPECT_EQ(DirectoryOf("data-dir: @/d"), dir_ + "/d");
+  std::filesystem::current_path(before);
+}
+
 TEST_F(StraySpacesTest, ATokenAndABucketNeverChangeInSilence) {
   for (const char* text : {"initial-cluster-token = t~", "ETCD_INITIAL_CLUSTER_TOKEN=~t",
                            "backup-to: s3://bucket/b~"}) {

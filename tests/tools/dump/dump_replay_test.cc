@@ -139,10 +139,10 @@ TEST_F(DumpAtTest, ATimeMeansTheSameInADirectoryAndInItsBackup) {
 TEST_F(DumpAtTest, EntriesThatAreOnlyInTheLogCount) {
   Crash();
   const auto before = Snapshot(directory_);
-  const ProgramResult uncertain = Dump({"keys", "--at", "0s ago"});
+  const ProgramResult uncertain = Dump({"keys", "--at", "now"});
   EXPECT_EQ(uncertain.exit_code, kExitCouldNotRun);
   EXPECT_THAT(uncertain.err, HasSubstr("--through last"));
-  EXPECT_THAT(Dump({"keys", "--at", "0s ago", "--through", "last"}).out, HasSubstr("mod 4"));
+  EXPECT_THAT(Dump({"keys", "--at", "now", "--through", "last"}).out, HasSubstr("mod 4"));
   const ProgramResult replayed = Dump({"replay", "--at", At(15), "--out", out_});
   ASSERT_EQ(replayed.exit_code, kExitFine) << replayed.err;
   EXPECT_THAT(replayed.err, HasSubstr("is revision 3, made " + FormatMoment(kWallMs + 10)));
@@ -173,8 +173,7 @@ TEST_F(DumpAtTest, TheLogLeadsToATimeThatIsCompacted) {
 
 TEST_F(DumpAtTest, EachFlagTakesARevisionOrATime) {
   Crash();
-  for (const std::string& point :
-       {std::string("3"), std::string("revision:3"), At(15), "time:" + At(15)}) {
+  for (const std::string& point : {std::string("revision:3"), At(15), "time:" + At(15)}) {
     EXPECT_THAT(Dump({"keys", "--at", point}).out, HasSubstr("mod 3")) << point;
     for (const char* flag : {"--at", "--to"}) {
       const ProgramResult history = Dump({"history", "a", flag, point, "-o", "jsonl"});
@@ -204,7 +203,7 @@ TEST_F(DumpAtTest, BadTimesAreRefused) {
 TEST_F(DumpReplayTest, WithoutANoteOfTheClockThereAreNoTimes) {
   MakeNode();
   Crash();
-  const ProgramResult result = Dump({"keys", "--at", "0s ago"});
+  const ProgramResult result = Dump({"keys", "--at", "now"});
   EXPECT_EQ(result.exit_code, kExitCouldNotRun);
   EXPECT_THAT(result.err, HasSubstr("give a revision instead"));
   EXPECT_FALSE(Lines(Dump({"history", "a", "-o", "jsonl"}).out).at(1).contains("time_ms"));
@@ -314,11 +313,11 @@ TEST_F(DumpReplayTest, WhatCanNotBeHad) {
   MakeNode();
   Crash();
   for (const auto& [to, what] : std::map<std::string, std::string>{
-           {"0", "revisions begin at 1"},
+           {"7", "is ambiguous"},
+           {"revision:0", "revisions begin at 1"},
            {"index:", "is no index"},
            {"index:0", "is no index"},
            {"revision:x", "is no time"},
-           {"8", "the log ends at index 9, which made revision 7"},
            {"index:10", "the log ends at index 9"},
            {"revision:8", "the log ends at index 9, which made revision 7"}}) {
     const ProgramResult result = Replay(to, "out");

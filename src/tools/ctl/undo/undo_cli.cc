@@ -45,7 +45,7 @@ class UndoCli : public Subcommands {
     command->add_flag("--deleted-only", choices_.deleted_only,
                       "Only restore deleted keys, the oldest first; leave existing keys alone");
     CLI::Option* revision = command->add_option("--rev", revision_, "Go back to this revision");
-    cli::AddPointOption(command, "--at", &at_, "Go back to this point")->excludes(revision);
+    cli::AddAtOption(command, &at_, "Go back to this point")->excludes(revision);
     command->add_flag("-y,--yes", is_confirmed_, "Don't ask for confirmation");
     command->add_flag("--dry-run", is_dry_run_, "List all that would change, and change nothing");
     command->add_flag("--keep-new", choices_.keep_new, "Don't delete keys that were created since");

@@ -116,7 +116,7 @@ class KeysCommand : public DirectoryCommand {
     options->add_option("--limit", limit_, "Maximum number of results");
     options->add_option("--revision,--rev", revision_, "As of this revision (0: the newest)");
     CLI::Option* const at =
-        cli::AddPointOption(options, "--at", &at_, "As of this point")->excludes("--revision");
+        cli::AddAtOption(options, &at_, "As of this point")->excludes("--revision");
     at->description(at->get_description() + ". Implies --replay, except with --live");
     AddReplay();
     AddSalvage();

@@ -11,7 +11,7 @@ void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
   CLI::Option* const to =
       app->add_option(
              "--to,--at", to_,
-             "Use the state as of this point: a revision, a time such as '2027-01-05 "
+             "Use the state as of this point: revision:NUMBER, a time such as '2027-01-05 "
              "14:03', 14:03 or '1h ago', index:NUMBER (of the log), commit (the commit index "
              "on disk, which may lag behind acknowledged writes) or last (the end of the log)")
           ->type_name("TIME");
@@ -35,7 +35,7 @@ Status RebuildFlags::Prepare() {
   } else if (constexpr std::string_view kIndex = "index:"; to_.starts_with(kIndex)) {
     RAFTKV_ASSIGN_OR_RETURN(options_.target, ParseIndex(to_.substr(kIndex.size())));
   } else {
-    RAFTKV_ASSIGN_OR_RETURN(const PastPoint point, ParsePastPoint(to_, NowMs()));
+    RAFTKV_ASSIGN_OR_RETURN(const PastPoint point, ParseMarkedPoint(to_, NowMs()));
     at_ms_ = point.time_ms;
     if (point.revision) {
       options_.target = {Target::Kind::kRevision, static_cast<uint64_t>(*point.revision)};
