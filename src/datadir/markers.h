@@ -10,8 +10,7 @@ inline constexpr char kMemberMarker[] = "member";
 inline constexpr char kRemovedMarker[] = "removed";
 // That file contains these words if a recovery has left the member out. Members also send them.
 inline constexpr char kLeftOutNote[] = "the cluster was recovered from a lost majority without it";
-// Contains peer URLs of other members, one on each line. It also tells version 0.3.0 that the ids in
-// the database don't follow from the flags.
+// Contains peer URLs of other members, one on each line.
 inline constexpr char kGivenIdMarker[] = "given-id";
 // Says that the running member has found its data damaged. It contains how.
 inline constexpr char kDamagedMarker[] = "damaged";

@@ -17,8 +17,12 @@ inline constexpr char kHowToUpgrade[] =
     "A rolling upgrade starts from 0.5.0, with its upgrade finalized. So upgrade all members to "
     "0.5.0 first, or stop all members and upgrade them together";
 
-// For each such member, says what it ran and what the operator can do.
-using OldMembers = std::map<NodeId, std::string>;
+struct OldMember {
+  std::string name;
+  // Empty for a 0.5.0 that holds an earlier upgrade. It can apply all that this version writes beside it.
+  std::string version;
+};
+using OldMembers = std::map<NodeId, OldMember>;
 
 // Of several records of one member, the last counts. Returns none while `self` has published nothing,
 // because a new member replays the records of members that have been upgraded since.

@@ -126,8 +126,11 @@ Status MigrateIfOld(const std::stop_token& stop, Directory* directory) {
   const store::AppliedRecord applied = state->applied();
   if (applied.layout == store::ValueLayout::kApart) return Status::Ok();
   state.reset();
-  RAFTKV_RETURN_IF_ERROR(store::MigrateToFormat2(directory->engine.get(), applied, stop));
+  Status migrated = store::MigrateToFormat2(directory->engine.get(), applied, stop);
+  if (!migrated.ok() && migrated.code() != Code::kCorruption) return migrated;
   RAFTKV_ASSIGN_OR_RETURN(state, store::KvStore::Open(directory->engine.get()));
+  // A damaged member can still vote, and is healed as if a read had met the damage.
+  (void)state->NoteDamage(migrated);
   return Status::Ok();
 }
 

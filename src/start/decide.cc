@@ -198,11 +198,14 @@ std::optional<Decision> RefuseOldCluster(const Facts& facts) {
   for (const Peer& peer : *facts.peers) {
     if (peer.standing && peer.standing->tells_level) return std::nullopt;
     if (peer.standing && known.contains(peer.standing->member)) {
-      why = known.at(peer.standing->member);
+      why = peer.standing->name +
+            " runs 0.5.0, but this member has not seen that upgrade end. Finalize it first: with "
+            "0.5.0 on all members, run raftkvctl upgrade finalize. Or stop all members and upgrade "
+            "them together";
     } else if (peer.failure.reason() == Reason::kTooOld) {
       why = peer.failure.message();
     } else if (peer.failure.code() == Code::kUnimplemented && !known.empty()) {
-      why = known.begin()->second;
+      why = peer.failure.message();
     }
   }
   if (why.empty()) return std::nullopt;

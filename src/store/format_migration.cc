@@ -162,13 +162,7 @@ class FormatMigration {
 Status MigrateToFormat2(Engine* engine, const AppliedRecord& applied, const std::stop_token& stop) {
   LogEvent(EventKind::kStorage, LogLevel::kInfo,
            "migrating to format 2, which keeps large values apart from their keys");
-  Status migrated = FormatMigration(engine, applied).Run(stop);
-  if (migrated.code() != Code::kCorruption) return migrated;
-  LogEvent(
-      EventKind::kAlarm, LogLevel::kError,
-      "the migration to format 2 has met damage, so heal this member (raftkvctl member heal): {}",
-      migrated.message());
-  return Status::Ok();
+  return FormatMigration(engine, applied).Run(stop);
 }
 
 }  // namespace raftkv::store

@@ -15,8 +15,7 @@ namespace raftkv::store {
 
 // `applied` is the stored record, and nobody else may use kv meanwhile. Takes no more memory than the
 // memtables. Returns kResourceExhausted if the disk has no room, and kCancelled after `stop`.
-//
-// Damage ends the migration without an error, because the node can still vote and serve its other keys.
+// After kCorruption the store can still serve its other keys.
 Status MigrateToFormat2(Engine* engine, const AppliedRecord& applied, const std::stop_token& stop);
 
 }  // namespace raftkv::store

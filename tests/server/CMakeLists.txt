@@ -7,7 +7,7 @@ raftkv_test(server_test
           client_hello_test.cc config/tls_flags_test.cc config/etcd_flags_test.cc upkeep/auto_compactor_test.cc
           upkeep/merge_guard_test.cc replica/catch_up_hold_test.cc replica/round_pacer_test.cc
           replica/send_pacer_test.cc replica/timekeeper_test.cc admission/request_shares_test.cc upkeep/tier_merger_test.cc upkeep/thread_executor_test.cc
-          admission/write_order_test.cc upkeep/level_rise_test.cc
+          admission/write_order_test.cc upkeep/level_rise_test.cc peer/caller_check_test.cc
   DEPENDS raftkv_server raftkv_grpc wal_testing)
 raftkv_test(server_auth_test
   SOURCES auth/tokens_test.cc auth/jwt_test.cc auth/logins_test.cc auth/recent_logins_test.cc auth/audit_log_test.cc auth/auth_flags_test.cc auth/exposure_test.cc auth/gate_test.cc

@@ -114,7 +114,7 @@ TEST(AskToJoin, OneThatVotesHasLostItsDirectory) {
   AskedMember leader(knows);
   const auto joined = AskToJoin({leader.url()});
   EXPECT_EQ(joined.status().code(), Code::kCorruption);
-  EXPECT_NE(joined.status().message().find("member remove 5"), std::string::npos);
+  EXPECT_NE(joined.status().message().find("member heal"), std::string::npos);
 }
 
 // Whether nobody is there or somebody does not answer.

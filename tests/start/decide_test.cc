@@ -348,7 +348,7 @@ TEST(Decide, ADamagedMemberRunsUntilItIsItsTurn) {
 // n2 and n3 run 0.5.0 under a hold, which only n1's directory tells.
 Facts InHeldCluster() {
   Facts facts = Make("sound", "", "ours");
-  facts.directory.old_members = {{NodeId(2), "n2 holds it"}, {NodeId(3), "n3 holds it"}};
+  facts.directory.old_members = {{NodeId(2), {"n2", ""}}, {NodeId(3), {"n3", ""}}};
   for (Peer& peer : facts.peers.value()) peer.standing.value().tells_level = false;
   return facts;
 }
@@ -356,7 +356,7 @@ Facts InHeldCluster() {
 TEST(Decide, ARollingUpgradeOfATooOldClusterIsRefused) {
   Facts facts = InHeldCluster();
   EXPECT_EQ(Decide(facts).action, Action::kRefuse);
-  EXPECT_EQ(Decide(facts).why, "n3 holds it. The data in dir is unchanged");
+  EXPECT_THAT(Decide(facts).why, HasSubstr("run raftkvctl upgrade finalize"));
   facts.peers = {Peer{.url = "u2", .failure = {Code::kUnimplemented, "no such call"}}};
   EXPECT_EQ(Decide(facts).action, Action::kRefuse);
   facts.peers.reset();
@@ -395,8 +395,8 @@ TEST(OldMembers, AreKnownByTheirLastRecordOnceThisMemberHasOne) {
     return datadir::FindOldMembers(published, NodeId(1));
   };
   EXPECT_TRUE(publish(2, 7).empty());
-  EXPECT_THAT(publish(1, 7).at(NodeId(2)), HasSubstr("n2 last ran version 0.4.0"));
-  EXPECT_THAT(publish(2, 7, 11).at(NodeId(2)), HasSubstr("raftkvctl upgrade finalize"));
+  EXPECT_EQ(publish(1, 7).at(NodeId(2)).version, "0.4.0");
+  EXPECT_EQ(publish(2, 7, 11).at(NodeId(2)).version, "");
   EXPECT_TRUE(publish(2, 11).empty());
 }
 

@@ -166,12 +166,12 @@ TEST_F(FormatMigrationTest, AFullDiskIsRefusedAndNothingIsLost) {
   EXPECT_TRUE(node_.RawContent() == in_format_2_);
 }
 
-TEST_F(FormatMigrationTest, DamageEndsItButNotTheNode) {
+TEST_F(FormatMigrationTest, DamageEndsItAndLosesNothingElse) {
   FillInFormat1();
   const std::string damaged = DataKeyOf(in_format_2_.lower_bound("vk5")->first);
   node_.Damage(damaged);
   node_.Restart();
-  ASSERT_EQ(Migrate(), Status::Ok());
+  ASSERT_EQ(Migrate().code(), Code::kCorruption);
   EXPECT_EQ(layout(), ValueLayout::kMixed) << "the next start tries again";
   Records left = node_.LogicalContent();
   left[damaged] = whole_.at(damaged);

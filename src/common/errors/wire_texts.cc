@@ -69,7 +69,7 @@ Reason ReasonOfText(std::string_view message) {
     first = at;
     reason = row.reason;
   }
-  // A member that was left out is first told that it was removed, which older versions understand.
+  // The text for a member that was left out begins like that for a removed one.
   const bool is_left_out = reason == Reason::kRemoved &&
                            message.find(TextOfReason(Reason::kLeftOut)) != std::string_view::npos;
   return is_left_out ? Reason::kLeftOut : reason;

@@ -35,7 +35,6 @@ store::EngineOptions MakeEngineOptions(const ServerOptions& options, const Memor
   engine.reserve_bytes = options.free_space_reserve_bytes;
   engine.has_merge_planner = true;
   engine.has_log_writer = true;
-  engine.holds_formats = options.holds_upgrades;
   return engine;
 }
 

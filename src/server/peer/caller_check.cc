@@ -65,6 +65,10 @@ grpc::Status Logged(const PeerCaller& caller, grpc::Status verdict) {
 
 }  // namespace
 
+grpc::Status TooOldRefusal(const std::string& what) {
+  return Refusal(what + ", which is too old for this cluster. Upgrade it to the others' version");
+}
+
 // gRPC writes "ipv6:%5B::1%5D:2380".
 std::string AddressOf(const PeerCaller& caller) {
   std::string address = PercentDecode(caller.address).value_or(caller.address);
@@ -124,7 +128,10 @@ grpc::Status CallerCheck::CheckVersion(const PeerCaller& caller) {
 grpc::Status CallerCheck::CheckAge(NodeId member) const {
   if (!rules_.old_members) return grpc::Status::OK;
   const datadir::OldMembers old = rules_.old_members();
-  return old.contains(member) ? Refusal(old.at(member)) : grpc::Status::OK;
+  // A held 0.5.0 is served, because a node can't tell such a cluster before it joins, and may be needed
+  // for its quorum by now.
+  if (!old.contains(member) || old.at(member).version.empty()) return grpc::Status::OK;
+  return TooOldRefusal(old.at(member).name + " last ran version " + old.at(member).version);
 }
 
 grpc::Status CallerCheck::CheckNewcomer(const PeerCaller& caller,

@@ -36,6 +36,8 @@ PeerCaller ReadPeerCaller(const grpc::ServerContextBase& context);
 PeerCaller ReadPeerCaller(const rpc::Fields& metadata, const rpc::Caller& connection);
 // Returns the caller's address as clients' are written: "10.0.0.1:2380" or "[::1]:2380".
 std::string AddressOf(const PeerCaller& caller);
+// `what` says who runs which version.
+grpc::Status TooOldRefusal(const std::string& what);
 
 // Says which certificates make a caller a member, besides those that are valid for the host in its
 // peer URL or for the address that it calls from.

@@ -415,8 +415,7 @@ void PeerService::ServeStanding(
   grpc::Status fault = check_.CheckNewcomer(ReadPeerCaller(call->context()));
   // A node asks this before it joins, and every version since 0.5.0 sets that field.
   if (fault.ok() && !call->request().accepts_no_data()) {
-    fault = {grpc::StatusCode::FAILED_PRECONDITION,
-             std::string("the caller runs 0.4.0 or older. ") + datadir::kHowToUpgrade};
+    fault = TooOldRefusal("the caller runs 0.4.0 or older");
   }
   if (fault.ok() && !handlers_.standing) {
     fault = {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};

@@ -287,7 +287,6 @@ Status Engine::OpenDatabase(const rocksdb::DBOptions& db_options, const EngineOp
   live_index_bytes_ = LiveIndexBytes(options);
   scan_buffers_bytes_ = options.scan_buffers_bytes;
   env_ = options.env;
-  holds_formats_ = options.holds_formats;
   kv_memtable_bytes_ = options.kv_memtable_bytes;
   log_memtable_bytes_ = options.log_memtable_bytes;
   rocksdb::DBOptions with_listener = db_options;

@@ -85,8 +85,6 @@ struct EngineOptions {
   bool has_merge_planner = false;
   // Set if the log has a thread of its own, which writes of kv must not stall (write_room.h).
   bool has_log_writer = false;
-  // Set by --hold-upgrades. A new member then writes no newer format than its cluster turns out to use.
-  bool holds_formats = false;
   bool merges_tables = true;    // false for a short-lived copy, whose merges would only take space
   rocksdb::Env* env = nullptr;  // for fault injection in tests; not owned; null: the default
   // The place where OpenReadOnly may write its own info log while a node runs on the database.
@@ -157,7 +155,6 @@ class Engine {
   size_t readahead_bytes() const { return scan_buffers_bytes_ / 16; }
   // Returns EngineOptions::env, which may be null.
   rocksdb::Env* env() const { return env_; }
-  bool holds_formats() const { return holds_formats_; }  // as in EngineOptions
   // Takes effect at once, except for reads that have begun. Call KvStore::FitIndexToEngine next.
   void ResizeCaches(uint64_t block_cache_bytes, uint64_t buffers_bytes);
   // Flushes the memtables that are far above their new size, and waits for that.
@@ -253,7 +250,6 @@ class Engine {
   std::atomic<uint64_t> log_memtable_bytes_{0};
   uint64_t reserve_bytes_ = 0;
   rocksdb::Env* env_ = nullptr;
-  bool holds_formats_ = false;
   int open_tables_max_ = 0;
   rocksdb::ColumnFamilyOptions kv_options_;
   std::shared_ptr<MergeGuard> merge_guard_;  // null without a planner

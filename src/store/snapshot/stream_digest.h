@@ -25,8 +25,6 @@ class StreamDigest {
  public:
   explicit StreamDigest(DigestKind kind = DigestKind::kSha256);
 
-  DigestKind kind() const { return quick_ ? DigestKind::kQuick : DigestKind::kSha256; }
-
   void Update(std::string_view bytes);
   // Returns the digest of everything so far and of `more`. Both kinds have kSha256Bytes.
   std::string Digest(std::string_view more = {}) const;

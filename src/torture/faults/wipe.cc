@@ -34,7 +34,7 @@ constexpr uint64_t kOperationsMissed = 50;
 constexpr uint64_t kOperationsAfter = 500;
 constexpr std::chrono::seconds kOperationsWithin{5};
 // What the refusal has to name.
-constexpr const char* kAdvice[] = {"member remove", "member add", "--initial-cluster-state"};
+constexpr const char* kAdvice[] = {"--heal", "member heal"};
 
 Status FromResult(const CallResult& result, const std::string& what) {
   if (result.verdict == Verdict::kDone) return Status::Ok();

@@ -26,7 +26,7 @@ def wait_refused(node, *words):
 
 
 def add_anew(node, others):
-    """Does what the message says."""
+    """Replaces the member with a new one at its address."""
     raftkvctl(others, "member", "remove", id_text(member_id(others, node)))
     raftkvctl(others, "member", "add", node.name, "--peer-urls", node.peer_url)
     shutil.rmtree(node.data_dir, ignore_errors=True)
@@ -49,10 +49,10 @@ def test_a_member_that_lost_its_directory_takes_no_write_away(make_cluster):
 
     behind.start()
     wiped.start()
-    wait_refused(wiped, "its data directory is gone", "raftkvctl member remove")
+    wait_refused(wiped, "its data directory is gone", "raftkvctl member heal")
     assert not behind.ready()
 
-    # The member with the write is back: nothing is lost, and the operator does what the message says.
+    # The member with the write is back: nothing is lost, and the operator replaces the other.
     whole.start()
     cluster.wait_ready()
     pair = [whole, behind]
@@ -72,7 +72,7 @@ def test_members_that_joined_later_know_that_the_cluster_has_started(make_cluste
     wiped.stop()
     lose_directory(wiped)
     wiped.start()
-    wait_refused(wiped, "its data directory is gone", "raftkvctl member remove")
+    wait_refused(wiped, "its data directory is gone", "raftkvctl member heal")
 
 
 def test_state_existing_is_no_way_around(make_cluster):
@@ -81,7 +81,7 @@ def test_state_existing_is_no_way_around(make_cluster):
     wiped.kill()
     lose_directory(wiped)
     wiped.start(initial_cluster_state="existing")
-    wait_refused(wiped, "votes in the cluster already", "raftkvctl member remove")
+    wait_refused(wiped, "votes in the cluster already", "raftkvctl member heal")
 
 
 @pytest.mark.perf

@@ -1,6 +1,7 @@
 """Clusters that are too old for a rolling upgrade: it is refused, and their members are upgraded together."""
 
 import random
+import shutil
 import subprocess
 
 import pytest
@@ -93,7 +94,8 @@ def test_all_members_are_upgraded_together(cluster, holds):
         raftkv_dump("verify", "--deep", node.data_dir)
 
 
-def test_a_member_that_was_forgotten_is_refused_until_it_is_upgraded(cluster, version):
+@pytest.mark.parametrize("version", releases.commits()[:-1])
+def test_a_member_that_was_forgotten_is_refused_until_it_is_upgraded(cluster):
     *upgraded, forgotten = cluster.nodes
     cluster.stop()
     for node in upgraded:
@@ -102,10 +104,23 @@ def test_a_member_that_was_forgotten_is_refused_until_it_is_upgraded(cluster, ve
     for node in upgraded:
         node.wait_ready()
     forgotten.start()
-    wait_until(lambda: any(advice_for(version) in node.log_text() for node in upgraded), "it is refused", 30)
+    wait_until(lambda: any("too old for this cluster" in node.log_text() for node in upgraded), "it is refused", 30)
     cluster.leader(upgraded).client.put(b"k", b"v")
     assert not forgotten.ready()
     forgotten.kill()
     forgotten.binary, forgotten.own_flags = None, {}
     assert forgotten.start().wait_ready().client.get(b"k") == b"v"
     cluster.assert_same_contents()
+
+
+@pytest.mark.parametrize("version", [HELD])
+def test_a_member_that_is_healed_into_a_held_cluster_does_not_cost_the_quorum(cluster):
+    healed, stopped, _ = cluster.nodes
+    healed.kill()
+    shutil.rmtree(healed.data_dir)
+    healed.binary = None
+    healed.start(heal="true").wait_ready(60)
+    wait_until(lambda: healed.http_get("/readyz")[0] == 200, "it votes", 60)
+    stopped.stop()
+    cluster.leader(cluster.others(stopped))
+    healed.client.put(b"k", b"v", timeout_s=30)

@@ -29,8 +29,6 @@ def on_volume(make_cluster):
             unavailable("a file system of the test's own can't be mounted here")
         nodes.append(node)
         node.start().wait_ready()
-        # Values from before that would be migrated, which flushes at a moment that no test has chosen.
-        wait_until(lambda: node.metric("raftkv_feature_level") >= 5, "large values are kept apart")
         return node
 
     yield start
