@@ -29,6 +29,8 @@ constexpr uint8_t kNoSpaceBit = 1;
 constexpr uint8_t kCorruptBit = 2;
 constexpr uint8_t kSelfCorruptBit = 4;
 
+constexpr AppliedRecord kNothingApplied{.layout = ValueLayout::kApart};
+
 // Whether the column family holds anything at all.
 StatusOr<bool> IsEmpty(Engine* engine, const FamilyHandle& kv) {
   rocksdb::ReadOptions options;
@@ -84,7 +86,7 @@ StatusOr<KvStore::Contents> KvStore::ReadContents(Engine* engine, const FamilyHa
       return Status(Code::kCorruption,
                     "kv: there is data, but no applied record to say what it stands for");
     }
-    contents.applied.layout = ValueLayout::kApart;
+    contents.applied = kNothingApplied;
   } else {
     RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "kv: read the applied record"));
     RAFTKV_ASSIGN_OR_RETURN(contents.applied, DecodeAppliedRecord(bytes));
@@ -216,7 +218,7 @@ StatusOr<AppliedRecord> KvStore::DurableApplied() const {
   if (Mutated(Mutation::kCutBeyondDurable)) return applied();
   const StatusOr<std::string> bytes = engine_->GetFlushedKv(AppliedKey());
   if (!bytes.ok()) {
-    if (bytes.status().code() == Code::kNotFound) return AppliedRecord{};
+    if (bytes.status().code() == Code::kNotFound) return kNothingApplied;
     return bytes.status();
   }
   return DecodeAppliedRecord(*bytes);

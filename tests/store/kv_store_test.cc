@@ -30,7 +30,7 @@ TEST(Open, AnEmptyStoreIsAtRevisionOne) {
   TestNode node;
   EXPECT_EQ(node.store().applied(), AppliedRecord{.layout = ValueLayout::kApart});
   EXPECT_EQ(node.store().revision(), 1);
-  EXPECT_EQ(node.store().DurableApplied().value(), AppliedRecord{});
+  EXPECT_EQ(node.store().DurableApplied().value(), node.store().applied());
   EXPECT_TRUE(node.RawContent().empty());
 }
 
