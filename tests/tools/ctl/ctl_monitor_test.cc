@@ -35,6 +35,7 @@ class MonitorTest : public testing::Test {
     Member(n).set_name(std::string("n") + std::to_string(n));
     Member(n).add_clienturls("http://127.0.0.1:2379");
     Report(n).set_version("1.0");
+    Report(n).mutable_health()->set_state("ok");
     Report(n).set_time_ms(1'000'000);
     Report(n).mutable_status()->set_leader(1);
     Metric(n, "raftkv_free_space_bytes") = 1e11;
