@@ -1,5 +1,9 @@
 #include "server/peer/recovery_calls.h"
 
+#include <grpcpp/impl/client_unary_call.h>
+#include <grpcpp/impl/codegen/proto_utils.h>
+#include <grpcpp/impl/rpc_method.h>
+
 #include <algorithm>
 #include <chrono>
 #include <future>
@@ -9,7 +13,7 @@
 #include "common/stop.h"
 #include "datadir/old_members.h"
 #include "raft.grpc.pb.h"
-#include "rpc.grpc.pb.h"
+#include "rpc.pb.h"
 #include "server/net/peer_metadata.h"
 #include "server/peer/first_start_wait.h"
 #include "store/records/command.h"
@@ -253,11 +257,15 @@ std::optional<start::Peer> RecoveryCalls::FindMajorityAtClientUrl(NodeId member,
   if (!parsed.ok() || patience.stop.stop_requested()) return std::nullopt;
   grpc::ChannelArguments arguments;
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  etcdserverpb::Cluster::Stub stub(clients_.Connect(*parsed, arguments));
   grpc::ClientContext context;
   context.set_deadline(std::chrono::system_clock::now() + patience.for_each);
-  if (!stub.MemberList(&context, request, &response).ok() ||
-      response.header().cluster_id() != own.history.cluster.value() ||
+  // The server is built without the stubs of the client API.
+  using Message = google::protobuf::MessageLite;
+  const grpc::Status listed = grpc::internal::BlockingUnaryCall<Message, Message>(
+      clients_.Connect(*parsed, arguments).get(),
+      {"/etcdserverpb.Cluster/MemberList", grpc::internal::RpcMethod::NORMAL_RPC}, &context,
+      request, &response);
+  if (!listed.ok() || response.header().cluster_id() != own.history.cluster.value() ||
       response.header().member_id() != member.value()) {
     return std::nullopt;
   }
