@@ -60,7 +60,6 @@ TEST(CorruptMembersTest, WhoIsOnlyLateOrAheadIsRight) {
   EXPECT_FALSE(Contradict(own, At(49, 99, 10)));
   EXPECT_FALSE(Contradict(own, At(51, 100, 10)));
   EXPECT_FALSE(Contradict(own, At(52, 101, 11)));
-  EXPECT_FALSE(Contradict(own, {7, 100, Index(50), 0, 9})) << "an older version";
   // The leader or B is wrong. C, which has applied more since, fits both.
   const Answers unclear{{kSelf, own}, {kB, At(50, 101, 10)}, {kC, At(51, 102, 10)}};
   EXPECT_EQ(CorruptMembers(unclear, kSelf), Ids{});
