@@ -318,7 +318,7 @@ def test_a_disk_in_fstab_must_be_mounted(make, place, tmp_path):
 
 def test_flags_that_cannot_work_are_refused(make):
     [node] = make(1).nodes
-    for flags, message in (({"backup_to": None}, "needs --backup-to"), ({"restore_to": ""}, "it is empty"),
+    for flags, message in (({"backup_to": None}, "needs --backup-to"), ({"restore_to": ""}, "an empty text is no time"),
                            ({"restore_to": "1h ago"}, "depends on when a member starts; write '2"),
                            ({"restore_to": 5, "restore_if_empty": None}, "need --restore-if-empty")):
         assert node.start(**flags).process.wait() == 2 and message in node.log_text()

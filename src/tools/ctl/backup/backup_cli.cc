@@ -52,7 +52,12 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
       "raftkvctl backup restore /mnt/backup --to '2027-01-05 14:03' --name n1 --data-dir n1.raftkv "
       "--initial-cluster-token restored --initial-advertise-peer-urls http://10.0.0.1:2380",
       [this](const Context& c) { return RunBackupRestore(c.output, source_, restore_); });
-  cli::AddPointOption(restore, "--to,--at", &restore_.to, "Restore to this point")
+  // It is parsed later, because a script with --keep-existing may no longer set its variable.
+  restore
+      ->add_option("--to,--at", restore_.to,
+                   "Restore to this point: a revision, or a time such as '2027-01-05 14:03', 14:03 "
+                   "or '1h ago'")
+      ->type_name("TIME")
       ->default_str("latest");
   CLI::Option* const data_dir = restore->add_option(
       "--data-dir", restore_.data_dir, "The data directory to create (default: <name>.raftkv)");

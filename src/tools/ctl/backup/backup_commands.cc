@@ -317,8 +317,10 @@ int RunBackupRestore(const Output& output, const BackupSourceFlags& source,
     *output.err << "raftkvctl: " << flags.data_dir << " has a node's data, which is kept\n";
     return kExitOk;
   }
-  const backup::Target target =
-      flags.to ? backup::Target{flags.to->time_ms, flags.to->revision} : backup::Target();
+  const StatusOr<PastPoint> to = ParsePastPoint(flags.to, NowMs());
+  if (!to.ok())
+    return FailBy(output, "backup restore", InvalidArgument("--to: " + to.status().message()));
+  const backup::Target target{to->time_ms, to->revision};
   const StatusOr<std::string> done = flags.out.empty()
                                          ? RestoreToDirectory(output, source, target, flags)
                                          : RestoreToFile(output, source, target, flags.out);

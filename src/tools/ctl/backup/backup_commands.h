@@ -1,10 +1,8 @@
 // Lists, verifies and restores a continuous backup. Every function prints and returns the exit code.
 #pragma once
 
-#include <optional>
 #include <string>
 
-#include "common/cli/point_flag.h"
 #include "tools/ctl/backup/backup_source.h"
 #include "tools/ctl/commands.h"
 #include "tools/support/new_cluster.h"
@@ -23,7 +21,7 @@ int RunBackupNow(Client* client, const Output& output, bool as_json);
 int RunBackupTakeOver(Client* client, const Output& output);
 
 struct BackupRestoreFlags : NewClusterFlags {
-  std::optional<cli::GivenPoint> to;
+  std::string to = "latest";
   std::string data_dir;  // empty: <name>.raftkv
   std::string out;       // a backup file to write in place of a directory
   bool keeps_existing = false;
