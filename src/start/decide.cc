@@ -202,9 +202,8 @@ std::optional<Decision> RefuseOldCluster(const Facts& facts) {
             " runs 0.5.0, but this member has not seen that upgrade end. Finalize it first: with "
             "0.5.0 on all members, run raftkvctl upgrade finalize. Or stop all members and upgrade "
             "them together";
-    } else if (peer.failure.reason() == Reason::kTooOld) {
-      why = peer.failure.message();
-    } else if (peer.failure.code() == Code::kUnimplemented && !known.empty()) {
+    } else if (peer.failure.reason() == Reason::kTooOld ||
+               (peer.failure.code() == Code::kUnimplemented && !known.empty())) {
       why = peer.failure.message();
     }
   }

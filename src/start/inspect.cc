@@ -167,6 +167,7 @@ class Inspector {
     if (AreDifferent(note_.history, note_.member, own.history, own.member)) note_ = {};
     facts_.may_be_given_up = note_.may_be_given_up;
     FindLastWrite(recovered, recovered.log.first, own.last, note_, &own);
+    // After its upgrade, a member must restart even beside one that was forgotten.
     const bool has_run_this_version =
         std::ranges::any_of(recovered.published, [&own](const etcdserverpb::Member& member) {
           return member.id() == own.member.value() &&

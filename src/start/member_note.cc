@@ -79,7 +79,7 @@ Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rock
   AppendVarint(&bytes, note.run_began_at.index.value());
   AppendVarint(&bytes, note.run_began_at.term.value());
   bytes.push_back(static_cast<char>(note.may_be_given_up));
-  AppendVarint(&bytes, 0);  // no longer used
+  AppendVarint(&bytes, 0);  // unused, but 0.5.0 and the reader above expect this field
   if (note.clock_ahead_ms) AppendVarint(&bytes, static_cast<uint64_t>(*note.clock_ahead_ms));
   if (note.clock_ahead_ms && note.ahead_of_stamps_ms)
     AppendVarint(&bytes, static_cast<uint64_t>(*note.ahead_of_stamps_ms));

@@ -10,28 +10,27 @@ PastPoint PointOfFlag(const std::string& flag, const StatusOr<PastPoint>& point)
   return *point;
 }
 
+CLI::Option* AddParsedPoint(CLI::App* app, const std::string& names,
+                            StatusOr<PastPoint> (*parse)(std::string_view, int64_t),
+                            std::optional<GivenPoint>* point, const std::string& help) {
+  const auto read = [names, parse, point](const std::string& text) {
+    *point = GivenPoint{PointOfFlag(names, parse(text, NowMs())), text};
+  };
+  return app->add_option_function<std::string>(names, read, help + kTimeExamples)
+      ->type_name("TIME");
+}
+
 }  // namespace
 
 CLI::Option* AddPointOption(CLI::App* app, const std::string& names,
                             std::optional<GivenPoint>* point, const std::string& description) {
-  const auto read = [names, point](const std::string& text) {
-    *point = GivenPoint{PointOfFlag(names, ParsePastPoint(text, NowMs())), text};
-  };
-  return app
-      ->add_option_function<std::string>(names, read,
-                                         description + ": a revision, or " + kTimeExamples)
-      ->type_name("TIME");
+  return AddParsedPoint(app, names, ParsePastPoint, point, description + ": a revision, or ");
 }
 
 CLI::Option* AddAtOption(CLI::App* app, std::optional<GivenPoint>* point,
                          const std::string& description) {
-  const auto read = [point](const std::string& text) {
-    *point = GivenPoint{PointOfFlag("--at", ParseMarkedPoint(text, NowMs())), text};
-  };
-  return app
-      ->add_option_function<std::string>("--at", read,
-                                         description + ": revision:NUMBER, or " + kTimeExamples)
-      ->type_name("TIME");
+  return AddParsedPoint(app, "--at", ParseMarkedPoint, point,
+                        description + ": revision:NUMBER, or ");
 }
 
 CLI::Option* AddTimeOption(CLI::App* app, const std::string& name, int64_t* time_ms,

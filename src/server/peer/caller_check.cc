@@ -128,10 +128,11 @@ grpc::Status CallerCheck::CheckVersion(const PeerCaller& caller) {
 grpc::Status CallerCheck::CheckAge(NodeId member) const {
   if (!rules_.old_members) return grpc::Status::OK;
   const datadir::OldMembers old = rules_.old_members();
-  // A held 0.5.0 is served, because a node can't tell such a cluster before it joins, and may be needed
-  // for its quorum by now.
-  if (!old.contains(member) || old.at(member).version.empty()) return grpc::Status::OK;
-  return TooOldRefusal(old.at(member).name + " last ran version " + old.at(member).version);
+  const auto found = old.find(member);
+  // This node serves a 0.5.0 that holds an upgrade. It could not recognize such a cluster before it joined,
+  // and the cluster may need its vote by now.
+  if (found == old.end() || found->second.version.empty()) return grpc::Status::OK;
+  return TooOldRefusal(found->second.name + " last ran version " + found->second.version);
 }
 
 grpc::Status CallerCheck::CheckNewcomer(const PeerCaller& caller,
