@@ -106,6 +106,14 @@ Status CheckFields(const etcdserverpb::AlarmRequest& request,
   return ends_stored_alarm ? Status::Ok() : UnknownEnumNumber("alarm", request.alarm());
 }
 
+Status CheckFields(const raftkvpb::TimesRequest& request) {
+  // Each takes a seek on a thread that small reads share.
+  constexpr int kRevisionsMax = 1000;
+  if (request.revisions_size() <= kRevisionsMax) return Status::Ok();
+  return InvalidArgument("raftkv: ask for the times of at most " + std::to_string(kRevisionsMax) +
+                         " revisions at once");
+}
+
 bool AsksForAlarm(const etcdserverpb::AlarmRequest& request,
                   const etcdserverpb::AlarmMember& alarm) {
   if (request.alarm() != etcdserverpb::NONE && request.alarm() != alarm.alarm()) return false;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/status.h"
+#include "revisions.pb.h"
 #include "rpc.pb.h"
 
 namespace raftkv::server {
@@ -18,6 +19,7 @@ Status CheckFields(const etcdserverpb::TxnRequest& request);
 Status CheckFields(const etcdserverpb::WatchCreateRequest& request);
 Status CheckFields(const etcdserverpb::AuthUserAddRequest& request);
 Status CheckFields(const etcdserverpb::AuthUserChangePasswordRequest& request);
+Status CheckFields(const raftkvpb::TimesRequest& request);
 // Earlier versions stored alarms of unknown types. Those in `raised` can still be deactivated.
 Status CheckFields(const etcdserverpb::AlarmRequest& request,
                    const std::vector<etcdserverpb::AlarmMember>& raised);

@@ -20,38 +20,23 @@ void AuthApi::Submit(const rights::Change& change, const RequestContext& context
                });
 }
 
-template <typename Response>
-void AuthApi::ChangeWithPassword(std::shared_ptr<rights::Change> change,
-                                 const std::string& password, std::string* hash,
+template <typename Request, typename Response>
+void AuthApi::ChangeWithPassword(Request* (rights::Change::*field)(), Request request,
                                  const RequestContext& context, Done<Response> done) {
-  auto with_hash = [this, change, hash, context,
-                    done = std::move(done)](StatusOr<std::string> result) {
-    if (!result.ok()) {
-      done(result.status(), {});
-      return;
-    }
-    *hash = *std::move(result);
-    Change(*change, context, done);
+  const std::string password = std::exchange(*request.mutable_password(), {});
+  auto with_hash = [this, field, request, context,
+                    done = std::move(done)](StatusOr<std::string> hash) {
+    if (!hash.ok()) return done(hash.status(), {});
+    rights::Change change;
+    *(change.*field)() = request;
+    (change.*field)()->set_hashedpassword(*std::move(hash));
+    Change(change, context, done);
   };
-  if (hash->empty()) {
+  if (request.hashedpassword().empty()) {
     logins_->Hash(password, context.holder(), std::move(with_hash));
   } else {
-    with_hash(DecodePasswordHash(*hash));
+    with_hash(DecodePasswordHash(request.hashedpassword()));
   }
-}
-
-template <typename Response>
-void AuthApi::Read(std::function<raftkv::Status(const store::AuthState&, Response*)> read,
-                   Done<Response> done) {
-  RequestPath::Reading<Response> reading;
-  reading.read = [this, read = std::move(read)]() -> StatusOr<Response> {
-    Response response;
-    response.mutable_header()->set_revision(store_->revision());
-    RAFTKV_RETURN_IF_ERROR(read(*store_->auth(), &response));
-    return response;
-  };
-  reading.done = std::move(done);
-  path_->Read(/*serializable=*/false, std::move(reading));
 }
 
 // --- Authentication ---------------------------------------------------------------------------
@@ -61,11 +46,8 @@ void AuthApi::Enable(etcdserverpb::AuthEnableRequest /*request*/, const RequestC
   constexpr int kKeyBytes = 32;
   rights::Change change;
   change.mutable_enable()->resize(kKeyBytes);
-  if (RAND_bytes(reinterpret_cast<unsigned char*>(change.mutable_enable()->data()), kKeyBytes) !=
-      1) {
-    done({Code::kInternal, "raftkv: can't make a random key for tokens"}, {});
-    return;
-  }
+  if (RAND_bytes(reinterpret_cast<unsigned char*>(change.mutable_enable()->data()), kKeyBytes) != 1)
+    return done({Code::kInternal, "raftkv: can't make a random key for tokens"}, {});
   Change(change, context, std::move(done));
 }
 
@@ -76,31 +58,24 @@ void AuthApi::Disable(etcdserverpb::AuthDisableRequest /*request*/, const Reques
   Change(change, context, std::move(done));
 }
 
-void AuthApi::Status(etcdserverpb::AuthStatusRequest /*request*/, const RequestContext& /*context*/,
-                     Done<etcdserverpb::AuthStatusResponse> done) {
-  Read<etcdserverpb::AuthStatusResponse>(
-      [](const store::AuthState& state, etcdserverpb::AuthStatusResponse* response) {
-        response->set_enabled(state.enabled());
-        response->set_authrevision(state.revision());
-        return raftkv::Status::Ok();
-      },
-      std::move(done));
+StatusOr<etcdserverpb::AuthStatusResponse> AuthApi::Status(
+    const etcdserverpb::AuthStatusRequest& /*request*/) const {
+  const std::shared_ptr<const store::AuthState> state = store_->auth();
+  etcdserverpb::AuthStatusResponse response;
+  response.set_enabled(state->enabled());
+  response.set_authrevision(state->revision());
+  return response;
 }
 
 // Catches up with the cluster first, so that a new password works on every member as soon as the
 // change was confirmed.
 void AuthApi::Authenticate(etcdserverpb::AuthenticateRequest request, const RequestContext& context,
                            Done<etcdserverpb::AuthenticateResponse> done) {
-  if (raftkv::Status status = path_->CheckVoting(); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
+  if (raftkv::Status status = path_->CheckVoting(); !status.ok())
+    return done(std::move(status), {});
   auto log_in = [this, holder = context.holder(), request = std::move(request),
                  done = std::move(done)](raftkv::Status confirmed) {
-    if (!confirmed.ok()) {
-      done(std::move(confirmed), {});
-      return;
-    }
+    if (!confirmed.ok()) return done(std::move(confirmed), {});
     readers_->Post([this, request, holder, done] { LogIn(request, holder, done); });
   };
   path_->Barrier(ReadNeeds::kRights, std::move(log_in), /*timeout=*/{}, context.holder());
@@ -109,16 +84,10 @@ void AuthApi::Authenticate(etcdserverpb::AuthenticateRequest request, const Requ
 void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request, Holder holder,
                     const Done<etcdserverpb::AuthenticateResponse>& done) {
   const std::shared_ptr<const store::AuthState> state = store_->auth();
-  if (!state->enabled()) {
-    done(ErrAuthNotEnabled(), {});
-    return;
-  }
+  if (!state->enabled()) return done(ErrAuthNotEnabled(), {});
   logins_->LogIn(state, request.name(), request.password(), holder,
                  [this, done](StatusOr<std::string> token) {
-                   if (!token.ok()) {
-                     done(token.status(), {});
-                     return;
-                   }
+                   if (!token.ok()) return done(token.status(), {});
                    etcdserverpb::AuthenticateResponse response;
                    path_->FillCurrentHeader(response.mutable_header());
                    response.set_token(*std::move(token));
@@ -130,80 +99,64 @@ void AuthApi::LogIn(const etcdserverpb::AuthenticateRequest& request, Holder hol
 
 void AuthApi::UserAdd(etcdserverpb::AuthUserAddRequest request, const RequestContext& context,
                       Done<etcdserverpb::AuthUserAddResponse> done) {
-  const std::string password = std::exchange(*request.mutable_password(), {});
-  auto change = std::make_shared<rights::Change>();
-  change->mutable_user_add()->Swap(&request);
-  std::string* const hash = change->mutable_user_add()->mutable_hashedpassword();
-  ChangeWithPassword(change, password, hash, context, std::move(done));
+  ChangeWithPassword(&rights::Change::mutable_user_add, std::move(request), context,
+                     std::move(done));
 }
 
 void AuthApi::UserChangePassword(etcdserverpb::AuthUserChangePasswordRequest request,
                                  const RequestContext& context,
                                  Done<etcdserverpb::AuthUserChangePasswordResponse> done) {
-  const std::string password = std::exchange(*request.mutable_password(), {});
-  auto change = std::make_shared<rights::Change>();
-  change->mutable_user_change_password()->Swap(&request);
-  std::string* const hash = change->mutable_user_change_password()->mutable_hashedpassword();
-  ChangeWithPassword(change, password, hash, context, std::move(done));
+  ChangeWithPassword(&rights::Change::mutable_user_change_password, std::move(request), context,
+                     std::move(done));
 }
 
-void AuthApi::UserGet(etcdserverpb::AuthUserGetRequest request, const RequestContext& /*context*/,
-                      Done<etcdserverpb::AuthUserGetResponse> done) {
-  Read<etcdserverpb::AuthUserGetResponse>(
-      [name = request.name()](const store::AuthState& state, auto* response) {
-        const store::User* user = state.FindUser(name);
-        if (user == nullptr) return ErrUserNotFound();
-        response->mutable_roles()->Assign(user->roles.begin(), user->roles.end());
-        return raftkv::Status::Ok();
-      },
-      std::move(done));
+StatusOr<etcdserverpb::AuthUserGetResponse> AuthApi::UserGet(
+    const etcdserverpb::AuthUserGetRequest& request) const {
+  const std::shared_ptr<const store::AuthState> state = store_->auth();
+  const store::User* user = state->FindUser(request.name());
+  if (user == nullptr) return ErrUserNotFound();
+  etcdserverpb::AuthUserGetResponse response;
+  response.mutable_roles()->Assign(user->roles.begin(), user->roles.end());
+  return response;
 }
 
-void AuthApi::UserList(etcdserverpb::AuthUserListRequest /*request*/,
-                       const RequestContext& /*context*/,
-                       Done<etcdserverpb::AuthUserListResponse> done) {
-  Read<etcdserverpb::AuthUserListResponse>(
-      [](const store::AuthState& state, auto* response) {
-        for (const auto& [name, user] : state.users()) response->add_users(name);
-        return raftkv::Status::Ok();
-      },
-      std::move(done));
+StatusOr<etcdserverpb::AuthUserListResponse> AuthApi::UserList(
+    const etcdserverpb::AuthUserListRequest& /*request*/) const {
+  etcdserverpb::AuthUserListResponse response;
+  const std::shared_ptr<const store::AuthState> state = store_->auth();
+  for (const auto& [name, user] : state->users()) response.add_users(name);
+  return response;
 }
 
 // --- Roles ------------------------------------------------------------------------------------
 
-void AuthApi::RoleGet(etcdserverpb::AuthRoleGetRequest request, const RequestContext& /*context*/,
-                      Done<etcdserverpb::AuthRoleGetResponse> done) {
-  Read<etcdserverpb::AuthRoleGetResponse>(
-      [name = request.role()](const store::AuthState& state, auto* response) {
-        const auto role = state.roles().find(name);
-        if (role == state.roles().end() && name != store::kRootRole) return ErrRoleNotFound();
-        if (name == store::kRootRole) {
-          authpb::Permission* everything = response->add_perm();
-          everything->set_permtype(authpb::Permission::READWRITE);
-          everything->set_range_end(std::string(1, '\0'));
-          return raftkv::Status::Ok();
-        }
-        for (const auto& [range, type] : *role->second) {
-          authpb::Permission* permission = response->add_perm();
-          permission->set_permtype(type);
-          permission->set_key(range.first);
-          permission->set_range_end(range.second);
-        }
-        return raftkv::Status::Ok();
-      },
-      std::move(done));
+StatusOr<etcdserverpb::AuthRoleGetResponse> AuthApi::RoleGet(
+    const etcdserverpb::AuthRoleGetRequest& request) const {
+  etcdserverpb::AuthRoleGetResponse response;
+  if (request.role() == store::kRootRole) {
+    authpb::Permission* everything = response.add_perm();
+    everything->set_permtype(authpb::Permission::READWRITE);
+    everything->set_range_end(std::string(1, '\0'));
+    return response;
+  }
+  const std::shared_ptr<const store::AuthState> state = store_->auth();
+  const auto role = state->roles().find(request.role());
+  if (role == state->roles().end()) return ErrRoleNotFound();
+  for (const auto& [range, type] : *role->second) {
+    authpb::Permission* permission = response.add_perm();
+    permission->set_permtype(type);
+    permission->set_key(range.first);
+    permission->set_range_end(range.second);
+  }
+  return response;
 }
 
-void AuthApi::RoleList(etcdserverpb::AuthRoleListRequest /*request*/,
-                       const RequestContext& /*context*/,
-                       Done<etcdserverpb::AuthRoleListResponse> done) {
-  Read<etcdserverpb::AuthRoleListResponse>(
-      [](const store::AuthState& state, auto* response) {
-        for (const auto& [name, role] : state.roles()) response->add_roles(name);
-        return raftkv::Status::Ok();
-      },
-      std::move(done));
+StatusOr<etcdserverpb::AuthRoleListResponse> AuthApi::RoleList(
+    const etcdserverpb::AuthRoleListRequest& /*request*/) const {
+  etcdserverpb::AuthRoleListResponse response;
+  const std::shared_ptr<const store::AuthState> state = store_->auth();
+  for (const auto& [name, role] : state->roles()) response.add_roles(name);
+  return response;
 }
 
 }  // namespace raftkv::server

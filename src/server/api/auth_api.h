@@ -24,25 +24,25 @@ class AuthApi {
               Done<etcdserverpb::AuthEnableResponse> done);
   void Disable(etcdserverpb::AuthDisableRequest request, const RequestContext& context,
                Done<etcdserverpb::AuthDisableResponse> done);
-  void Status(etcdserverpb::AuthStatusRequest request, const RequestContext& context,
-              Done<etcdserverpb::AuthStatusResponse> done);
+  StatusOr<etcdserverpb::AuthStatusResponse> Status(
+      const etcdserverpb::AuthStatusRequest& request) const;
   void Authenticate(etcdserverpb::AuthenticateRequest request, const RequestContext& context,
                     Done<etcdserverpb::AuthenticateResponse> done);
 
   void UserAdd(etcdserverpb::AuthUserAddRequest request, const RequestContext& context,
                Done<etcdserverpb::AuthUserAddResponse> done);
-  void UserGet(etcdserverpb::AuthUserGetRequest request, const RequestContext& context,
-               Done<etcdserverpb::AuthUserGetResponse> done);
-  void UserList(etcdserverpb::AuthUserListRequest request, const RequestContext& context,
-                Done<etcdserverpb::AuthUserListResponse> done);
+  StatusOr<etcdserverpb::AuthUserGetResponse> UserGet(
+      const etcdserverpb::AuthUserGetRequest& request) const;
+  StatusOr<etcdserverpb::AuthUserListResponse> UserList(
+      const etcdserverpb::AuthUserListRequest& request) const;
   void UserChangePassword(etcdserverpb::AuthUserChangePasswordRequest request,
                           const RequestContext& context,
                           Done<etcdserverpb::AuthUserChangePasswordResponse> done);
 
-  void RoleGet(etcdserverpb::AuthRoleGetRequest request, const RequestContext& context,
-               Done<etcdserverpb::AuthRoleGetResponse> done);
-  void RoleList(etcdserverpb::AuthRoleListRequest request, const RequestContext& context,
-                Done<etcdserverpb::AuthRoleListResponse> done);
+  StatusOr<etcdserverpb::AuthRoleGetResponse> RoleGet(
+      const etcdserverpb::AuthRoleGetRequest& request) const;
+  StatusOr<etcdserverpb::AuthRoleListResponse> RoleList(
+      const etcdserverpb::AuthRoleListRequest& request) const;
 
   // Serves a call whose request, as it is, becomes the field `kField` of the change.
   template <auto kField, typename Response>
@@ -67,17 +67,13 @@ class AuthApi {
       done(std::move(status), std::move(response));
     });
   }
-  // Writes the hash of `password` to `hash`, which is a field of `change`, and then makes the
-  // change. If the client has sent a hash in that field, it is decoded and used instead.
-  template <typename Response>
-  void ChangeWithPassword(std::shared_ptr<rights::Change> change, const std::string& password,
-                          std::string* hash, const RequestContext& context, Done<Response> done);
+  // Makes the change whose `field` is `request`, with a hash in place of its password. If the client has
+  // sent a hash, that is decoded and used instead.
+  template <typename Request, typename Response>
+  void ChangeWithPassword(Request* (rights::Change::*field)(), Request request,
+                          const RequestContext& context, Done<Response> done);
   void LogIn(const etcdserverpb::AuthenticateRequest& request, Holder holder,
              const Done<etcdserverpb::AuthenticateResponse>& done);
-  // Answers from a state that is at least as new as the call.
-  template <typename Response>
-  void Read(std::function<raftkv::Status(const store::AuthState&, Response*)> read,
-            Done<Response> done);
 
   RequestPath* const path_;
   const store::KvStore* const store_;

@@ -32,7 +32,7 @@ ClientServices::ClientServices(const ServerOptions& options, const MemberIdentit
             parts.has_replayed_rights}),
       quotas(&path, parts.store, parts.lanes),
       rules(&path, parts.store, &quotas),
-      kv(&path, parts.store, parts.when_compacted, parts.lanes, &quotas, txn_ops_max),
+      kv(&path, parts.store, parts.when_compacted, parts.lanes, &quotas),
       watch({&path, &gate, parts.store, parts.raft, &history, &recorder}, parts.watch,
             std::chrono::milliseconds(options.election_timeout_ms)),
       leases(identity.id, std::chrono::milliseconds(options.election_timeout_ms),

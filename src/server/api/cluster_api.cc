@@ -108,14 +108,8 @@ void ClusterApi::MemberList(etcdserverpb::MemberListRequest request,
                             const RequestContext& /*context*/,
                             Done<etcdserverpb::MemberListResponse> done) {
   const auto answer = [this, done] { done(Status::Ok(), Members()); };
-  if (!request.linearizable()) {
-    answer();
-    return;
-  }
-  if (Status status = path_->CheckVoting(); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
+  if (!request.linearizable()) return answer();
+  if (Status status = path_->CheckVoting(); !status.ok()) return done(std::move(status), {});
   path_->Barrier(ReadNeeds::kSettings, [answer, done = std::move(done)](Status status) {
     if (status.ok()) {
       answer();
@@ -139,10 +133,7 @@ Status ClusterApi::AskLeader(const RequestContext& context, MemberCall call) con
 template <typename Request, typename Response>
 void ClusterApi::Change(const char* method, const Request& request, const RequestContext& context,
                         ConfigChange change, Done<Response> done) {
-  if (Status status = path_->CheckVoting(); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
+  if (Status status = path_->CheckVoting(); !status.ok()) return done(std::move(status), {});
   // Asking the leader takes its time, which is not for the raft thread.
   raft_loop_->ChangeMembers(
       std::move(change),

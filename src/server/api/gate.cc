@@ -14,9 +14,8 @@ bool IsWanted(AuditLevel level, const CallSpec& spec) {
   return level == AuditLevel::kWrite && IsChange(spec.kind);
 }
 
-std::unique_ptr<google::protobuf::Message> CopyOfRequest(const RequestRules& rules,
-                                                         const google::protobuf::Message& request) {
-  std::unique_ptr<google::protobuf::Message> copy(rules.make_request());
+std::unique_ptr<google::protobuf::Message> CopyOfRequest(const google::protobuf::Message& request) {
+  std::unique_ptr<google::protobuf::Message> copy(request.New());
   copy->CopyFrom(request);
   return copy;
 }
@@ -34,7 +33,7 @@ void NoteIgnoredCredentials(ServerCall* call, const google::protobuf::Message& r
 void NoteFullCheck(ServerCall* call, const google::protobuf::Message& request) {
   GateNotes& notes = call->gate_notes;
   if (notes.is_read) {
-    if (notes.spec->rules->needs_user) notes.request = CopyOfRequest(*notes.spec->rules, request);
+    if (notes.spec->rules->needs_user) notes.request = CopyOfRequest(request);
   } else if (!call->context.caller && !call->context.credentials.empty()) {
     NoteIgnoredCredentials(call, request);
   }
@@ -46,7 +45,7 @@ std::unique_ptr<google::protobuf::Message> RecallRequest(ServerCall* call) {
   GateNotes& notes = call->gate_notes;
   if (notes.first_check != FirstCheck::kCachedLogin) return std::move(notes.request);
   // A front end that caches logins keeps the request's bytes.
-  std::unique_ptr<google::protobuf::Message> request(notes.spec->rules->make_request());
+  std::unique_ptr<google::protobuf::Message> request = notes.spec->rules->MakeRequest();
   if (!call->Read(request.get())) return nullptr;
   return request;
 }
@@ -55,54 +54,49 @@ std::unique_ptr<google::protobuf::Message> RecallRequest(ServerCall* call) {
 
 // --- The first check --------------------------------------------------------------------------
 
-bool Gate::AdmitAtOnce(ServerCall* call, const Message& request) const {
+bool Gate::AdmitAtOnce(ServerCall* call, const Message& request, bool is_starting) const {
   GateNotes& notes = call->gate_notes;
   const CallSpec& spec = *notes.spec;
-  if (!spec.Has(kLatestRights) && is_open()) {
+  const bool must_wait = spec.Has(kLatestRights) || is_starting;
+  if (!must_wait && is_open()) {
     notes.first_check = FirstCheck::kAuthIsOff;
     if (!notes.is_read && call->HasCredentials()) NoteIgnoredCredentials(call, request);
     return true;
   }
   // Takes the stamp before the rights, so that the second check notices any change in between.
-  call->gate_notes.auth_stamp = parts_.store->auth_stamp();
-  if (AdmitByCachedLogin(call, request)) {
+  notes.auth_stamp = parts_.store->auth_stamp();
+  if (!must_wait && AdmitByCachedLogin(call, request)) {
     notes.first_check = FirstCheck::kCachedLogin;
     return true;
   }
-  PrepareFullCheck(call, request);
-  if (spec.Has(kLatestRights) || !Decide(spec, &call->context, request).ok()) return false;
+  call->ReadCredentials();
+  if (parts_.audit != nullptr) notes.keys = spec.rules->Keys(request);
+  if (must_wait || !Decide(spec, &call->context, request).ok()) return false;
   NoteFullCheck(call, request);
   return true;
 }
 
 bool Gate::AdmitByCachedLogin(ServerCall* call, const Message& request) const {
-  const auto check_keys = call->gate_notes.spec->rules->check_keys;
-  if (check_keys == nullptr) return false;
+  const RequestRules& rules = *call->gate_notes.spec->rules;
+  if (!rules.is_about_keys) return false;
   const RecentLogins::Login* login = FindLogin(call->GetShortcut(), call->gate_notes.auth_stamp);
   if (login == nullptr) return false;
-  if (login->rights != nullptr && !check_keys(*login->rights, request).ok()) return false;
+  if (login->rights != nullptr && !rules.CheckKeys(*login->rights, request).ok()) return false;
   call->context.caller = login->caller;
   return true;
 }
 
-void Gate::PrepareFullCheck(ServerCall* call, const Message& request) const {
-  call->ReadCredentials();
-  if (parts_.audit != nullptr) call->gate_notes.keys = call->gate_notes.spec->rules->keys(request);
-}
-
-void Gate::AdmitLater(decltype(&Gate::DecideAfterReplay) decide, ServerCall* call,
-                      const Message& request, std::function<void(Message&&)> serve) const {
+void Gate::AdmitLater(ServerCall* call, const Message& request, bool is_starting,
+                      std::function<void(Message&&)> serve) const {
   const CallSpec& spec = *call->gate_notes.spec;
-  const std::shared_ptr<Message> waiting = CopyOfRequest(*spec.rules, request);
-  (this->*decide)(spec, &call->context, waiting,
-                  [this, call, waiting, serve = std::move(serve)](const Status& admitted) {
-                    if (!admitted.ok()) {
-                      Finish(call, admitted, /*response=*/nullptr, /*limit=*/nullptr);
-                      return;
-                    }
-                    NoteFullCheck(call, *waiting);
-                    serve(std::move(*waiting));
-                  });
+  const std::shared_ptr<Message> waiting = CopyOfRequest(request);
+  const auto then = [this, call, waiting, serve = std::move(serve)](const Status& admitted) {
+    if (!admitted.ok()) return Finish(call, admitted, /*response=*/nullptr, /*limit=*/nullptr);
+    NoteFullCheck(call, *waiting);
+    serve(std::move(*waiting));
+  };
+  if (is_starting) return Admit(spec, &call->context, waiting, then);
+  DecideOrCatchUp(spec, &call->context, waiting, /*may_pass=*/false, then);
 }
 
 // --- The second check, and the answer ---------------------------------------------------------
@@ -166,45 +160,36 @@ Status Gate::Decide(const CallSpec& spec, RequestContext* context, const Message
   const StatusOr<const store::User*> user = FindNonRootUser(*state, context);
   if (!rules.needs_user || (user.ok() && *user == nullptr)) return Status::Ok();
   Status refusal =
-      user.ok() ? rules.check({context->caller->user, **user}, request) : user.status();
-  if (!user.ok() && user.status().reason() == Reason::kUserNotFound) refusal = rules.no_such_user();
+      user.ok() ? rules.Check({context->caller->user, **user}, request) : user.status();
+  if (!user.ok() && user.status().reason() == Reason::kUserNotFound) refusal = rules.NoSuchUser();
   if (refusal.ok()) return refusal;
-  Status invalid = rules.validate(request, parts_.txn_ops_max);
+  Status invalid = rules.Validate(request, parts_.txn_ops_max);
   return invalid.ok() ? refusal : invalid;
 }
 
 void Gate::Admit(const CallSpec& spec, RequestContext* context,
                  std::shared_ptr<const Message> request,
                  std::function<void(const Status&)> then) const {
-  if (parts_.path->IsStartingFor(*context)) {
-    DecideAfterReplay(spec, context, std::move(request), std::move(then));
-  } else if (!spec.Has(kLatestRights) && Decide(spec, context, *request).ok()) {
-    then(Status::Ok());
-  } else {
-    DecideAfterCatchUp(spec, context, std::move(request), std::move(then));
-  }
-}
-
-void Gate::DecideAfterCatchUp(const CallSpec& spec, RequestContext* context,
-                              std::shared_ptr<const Message> request,
-                              std::function<void(const Status&)> then) const {
-  CatchUp(context->holder(), [this, &spec, context, request = std::move(request),
-                              then = std::move(then)](const Status& caught_up) {
-    then(caught_up.ok() ? Decide(spec, context, *request) : caught_up);
-  });
-}
-
-void Gate::DecideAfterReplay(const CallSpec& spec, RequestContext* context,
-                             std::shared_ptr<const Message> request,
-                             std::function<void(const Status&)> then) const {
+  if (!MustAwaitStart(spec, *context))
+    return DecideOrCatchUp(spec, context, std::move(request), /*may_pass=*/true, std::move(then));
   const auto decide = [this, &spec, context, request = std::move(request),
                        then = std::move(then)](const Status& replayed) {
     if (!replayed.ok()) return then(replayed);
-    if (!spec.Has(kLatestRights) && Decide(spec, context, *request).ok()) return then(Status::Ok());
-    DecideAfterCatchUp(spec, context, request, then);
+    DecideOrCatchUp(spec, context, request, /*may_pass=*/true, then);
   };
   parts_.path->AwaitStart(*context, [this, decide](const Status& replayed) {
     parts_.readers->Post([decide, replayed] { decide(replayed); });
+  });
+}
+
+void Gate::DecideOrCatchUp(const CallSpec& spec, RequestContext* context,
+                           std::shared_ptr<const Message> request, bool may_pass,
+                           std::function<void(const Status&)> then) const {
+  if (may_pass && !spec.Has(kLatestRights) && Decide(spec, context, *request).ok())
+    return then(Status::Ok());
+  CatchUp(context->holder(), [this, &spec, context, request = std::move(request),
+                              then = std::move(then)](const Status& caught_up) {
+    then(caught_up.ok() ? Decide(spec, context, *request) : caught_up);
   });
 }
 

@@ -94,27 +94,27 @@ class Gate {
 
   // Checks a call by the rights that this member knows now. False does not mean that the call is
   // refused, but that the member must catch up first.
-  bool AdmitAtOnce(ServerCall* call, const Message& request) const;
+  bool AdmitAtOnce(ServerCall* call, const Message& request, bool is_starting) const;
   // Returns whether a call about keys is allowed by a login that the front end has cached, and if
   // so sets the caller. False means that the call needs the full check.
   bool AdmitByCachedLogin(ServerCall* call, const Message& request) const;
-  void PrepareFullCheck(ServerCall* call, const Message& request) const;
   // Ends every call that was given to Pass: checks a read again, writes the audit log, and answers.
   void Finish(ServerCall* call, Status status, AnyResponse response, AnswerLimiter limit) const;
   // Checks a read again if rights have changed since the first check, and limits its answer.
   Status CheckReadAgain(ServerCall* call, const AnyResponse& response, AnswerLimiter limit) const;
   Status Limit(RequestContext* context, const AnyResponse& response, AnswerLimiter limit) const;
 
-  void DecideAfterCatchUp(const CallSpec& spec, RequestContext* context,
-                          std::shared_ptr<const Message> request,
-                          std::function<void(const Status&)> then) const;
-  void DecideAfterReplay(const CallSpec& spec, RequestContext* context,
-                         std::shared_ptr<const Message> request,
-                         std::function<void(const Status&)> then) const;
-  // Checks the call with one of the two functions above. Then finishes it with an error, or gives
-  // `serve` a copy of the request.
-  void AdmitLater(decltype(&Gate::DecideAfterReplay) decide, ServerCall* call,
-                  const Message& request, std::function<void(Message&&)> serve) const;
+  // Does what Admit does once the member has started. `may_pass` is false if Decide has just refused.
+  void DecideOrCatchUp(const CallSpec& spec, RequestContext* context,
+                       std::shared_ptr<const Message> request, bool may_pass,
+                       std::function<void(const Status&)> then) const;
+  // Checks the call as Admit does. Then finishes it with an error, or gives `serve` a copy of the request.
+  void AdmitLater(ServerCall* call, const Message& request, bool is_starting,
+                  std::function<void(Message&&)> serve) const;
+  bool MustAwaitStart(const CallSpec& spec, const RequestContext& context) const {
+    return !spec.Has(kBeforeReplay) && parts_.path->IsStartingFor(context);
+  }
+
   bool KnowsRights() const {
     if (!knows_rights_ && parts_.has_replayed_rights()) knows_rights_ = true;
     return knows_rights_;
@@ -139,16 +139,13 @@ void Gate::Pass(ServerCall* call, const CallSpec& spec, Request request, const S
     const auto finish = [this, call](Status status, Result&& result) {
       Finish(call, std::move(status), &result, AnswerLimiterOf<FieldsOf<Result>>());
     };
+    Status valid = call->gate_notes.spec->rules->Validate(admitted, parts_.txn_ops_max);
+    if (!valid.ok()) return finish(std::move(valid), {});
     serve(static_cast<Request&&>(admitted), call->context, finish);
   };
-  if (!spec.Has(kBeforeReplay) && parts_.path->IsStartingFor(call->context)) {
-    PrepareFullCheck(call, request);
-    AdmitLater(&Gate::DecideAfterReplay, call, request, serve_and_finish);
-  } else if (AdmitAtOnce(call, request)) {
-    serve_and_finish(std::move(request));
-  } else {
-    AdmitLater(&Gate::DecideAfterCatchUp, call, request, serve_and_finish);
-  }
+  const bool is_starting = MustAwaitStart(spec, call->context);
+  if (AdmitAtOnce(call, request, is_starting)) return serve_and_finish(std::move(request));
+  AdmitLater(call, request, is_starting, serve_and_finish);
 }
 
 }  // namespace raftkv::server

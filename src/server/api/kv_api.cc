@@ -15,10 +15,7 @@ namespace raftkv::server {
 template <typename Request, typename Response>
 void KvApi::Write(store::CommandType type, const Request& request, const RequestContext& context,
                   Done<Response> done) {
-  if (Status status = path_->CheckWritable(); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
+  if (Status status = path_->CheckWritable(); !status.ok()) return done(std::move(status), {});
   if constexpr (std::is_same_v<Request, etcdserverpb::PutRequest> ||
                 std::is_same_v<Request, etcdserverpb::TxnRequest>) {
     quotas_->Submit(type, request, context, std::move(done));
@@ -30,10 +27,7 @@ void KvApi::Write(store::CommandType type, const Request& request, const Request
 template <typename Request, typename Response>
 void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestContext& context,
                        Done<Response> done) {
-  if (!store::DeletesRanges(request)) {
-    Write(type, request, context, std::move(done));
-    return;
-  }
+  if (!store::DeletesRanges(request)) return Write(type, request, context, std::move(done));
   const auto shared = std::make_shared<const Request>(std::move(request));
   // The check may wait for a long time. If the client has left by then, nothing is deleted.
   lanes_->Run(
@@ -55,10 +49,6 @@ void KvApi::WriteIfFew(store::CommandType type, Request request, const RequestCo
 
 void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& context,
                   Done<Large<etcdserverpb::RangeResponse>> done) {
-  if (Status status = store::Validate(request); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
   const auto shared = std::make_shared<const etcdserverpb::RangeRequest>(std::move(request));
   RequestPath::Reading<Large<etcdserverpb::RangeResponse>> reading;
   if (shared->range_end().empty()) {
@@ -91,7 +81,6 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
 
 void KvApi::Put(etcdserverpb::PutRequest request, const RequestContext& context,
                 Done<Large<etcdserverpb::PutResponse>> done) {
-  if (Status status = store::Validate(request); !status.ok()) return done(std::move(status), {});
   Admission::Growth growth;
   growth.AddVersionOf(request.key());
   path_->Admit(growth, std::move(request), context, std::move(done), [this](auto&&... call) {
@@ -101,19 +90,11 @@ void KvApi::Put(etcdserverpb::PutRequest request, const RequestContext& context,
 
 void KvApi::DeleteRange(etcdserverpb::DeleteRangeRequest request, const RequestContext& context,
                         Done<Large<etcdserverpb::DeleteRangeResponse>> done) {
-  if (Status status = store::Validate(request); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
   WriteIfFew(store::CommandType::kDeleteRange, std::move(request), context, std::move(done));
 }
 
 void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
                 Done<Large<etcdserverpb::TxnResponse>> done) {
-  if (Status status = store::Validate(request, txn_ops_max_); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
   // A session counts every request that carries a sequence number, reads too, so such a transaction
   // goes through the log.
   if (store::IsReadOnly(request) && !context.session.present()) {
@@ -138,17 +119,12 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
 
 void KvApi::Compact(etcdserverpb::CompactionRequest request, const RequestContext& context,
                     Done<etcdserverpb::CompactionResponse> done) {
-  if (!request.physical()) {
-    Write(store::CommandType::kCompact, request, context, std::move(done));
-    return;
-  }
+  if (!request.physical())
+    return Write(store::CommandType::kCompact, request, context, std::move(done));
   Done<etcdserverpb::CompactionResponse> when_logical =
       [this, revision = request.revision(), done = std::move(done)](
           Status status, etcdserverpb::CompactionResponse&& response) {
-        if (!status.ok()) {
-          done(std::move(status), {});
-          return;
-        }
+        if (!status.ok()) return done(std::move(status), {});
         auto answer = std::make_shared<etcdserverpb::CompactionResponse>(std::move(response));
         when_compacted_(revision, [answer, done](bool compacted) {
           if (compacted) {

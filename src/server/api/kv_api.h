@@ -1,4 +1,5 @@
-// Serves etcd's KV service: checks each request, then proposes it to the log or reads the store.
+// Serves etcd's KV service: proposes each request to the log, or reads the store. The gate has
+// validated it.
 #pragma once
 
 #include "rpc.pb.h"
@@ -16,16 +17,14 @@ class KvApi {
   // Works like store::ApplyLoop::WhenCompacted.
   using WhenCompacted = std::function<void(int64_t revision, std::function<void(bool)> then)>;
 
-  // Keeps the pointers, which must outlive this object. `txn_ops_max` limits the operations of a
-  // transaction's branch.
+  // Keeps the pointers, which must outlive this object.
   KvApi(RequestPath* path, store::KvStore* store, WhenCompacted when_compacted, ReadLanes* lanes,
-        QuotaGuard* quotas, int txn_ops_max)
+        QuotaGuard* quotas)
       : path_(path),
         store_(store),
         when_compacted_(std::move(when_compacted)),
         lanes_(lanes),
-        quotas_(quotas),
-        txn_ops_max_(txn_ops_max) {}
+        quotas_(quotas) {}
 
   void Range(etcdserverpb::RangeRequest request, const RequestContext& context,
              Done<Large<etcdserverpb::RangeResponse>> done);
@@ -54,7 +53,6 @@ class KvApi {
   const WhenCompacted when_compacted_;
   ReadLanes* const lanes_;
   QuotaGuard* const quotas_;
-  const int txn_ops_max_;
 };
 
 }  // namespace raftkv::server

@@ -75,10 +75,8 @@ void MaintenanceApi::Status(etcdserverpb::StatusRequest /*request*/, const Reque
 
 void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestContext& context,
                            Done<etcdserverpb::AlarmResponse> done) {
-  if (raftkv::Status status = CheckFields(request, parts_.store->Alarms()); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
+  if (raftkv::Status status = CheckFields(request, parts_.store->Alarms()); !status.ok())
+    return done(std::move(status), {});
   if (request.action() != etcdserverpb::AlarmRequest::GET) {
     parts_.path->Submit(store::CommandType::kAlarm, request, context, std::move(done));
     return;
@@ -100,14 +98,9 @@ void MaintenanceApi::MoveLeader(etcdserverpb::MoveLeaderRequest request,
   const NodeId target(request.targetid());
   const RaftStatus raft = parts_.raft_loop->status();
   // Asked first, as etcd does: only the leader answers about targets.
-  if (raft.role != raft::Role::kLeader) {
-    done(ErrNotLeader(), {});
-    return;
-  }
-  if (raft.membership == nullptr || !raft.membership->Contains(target)) {
-    done(ErrBadLeaderTransferee(), {});
-    return;
-  }
+  if (raft.role != raft::Role::kLeader) return done(ErrNotLeader(), {});
+  if (raft.membership == nullptr || !raft.membership->Contains(target))
+    return done(ErrBadLeaderTransferee(), {});
   parts_.raft_loop->TransferLeadership(target,
                                        [this, done = std::move(done)](raftkv::Status status) {
                                          etcdserverpb::MoveLeaderResponse response;
@@ -240,10 +233,8 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
 }
 
 void MaintenanceApi::Ready(std::function<void(raftkv::Status)> done) {
-  if (raftkv::Status status = parts_.path->CheckReadable(); !status.ok()) {
-    done(std::move(status));
-    return;
-  }
+  if (raftkv::Status status = parts_.path->CheckReadable(); !status.ok())
+    return done(std::move(status));
   parts_.path->Barrier(ReadNeeds::kReadiness, std::move(done), ready_timeout_);
 }
 

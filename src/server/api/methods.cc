@@ -68,7 +68,7 @@ void ServerCall::RecordAndFinish(const Status& status, AnyResponse* response) {
 Pace Method::PaceOf(size_t bytes,
                     const std::function<bool(google::protobuf::Message*)>& parse) const {
   if (serve == nullptr || bytes > kPacedRequestBytesMax) return Pace::kUsual;
-  const std::unique_ptr<google::protobuf::Message> request(rules->make_request());
+  const std::unique_ptr<google::protobuf::Message> request = rules->MakeRequest();
   return parse(request.get()) ? server::PaceOf(*request) : Pace::kUsual;
 }
 

@@ -84,20 +84,14 @@ void NodeApi::Snapshot(const CallSpec& spec, ServerCall* call) {
   if (valid.ok() && !call->Read(request.get())) {
     valid = {Code::kInternal, "raftkv: the request is not a valid message"};
   }
-  if (!valid.ok()) {
-    call->Finish(valid, nullptr);
-    return;
-  }
+  if (!valid.ok()) return call->Finish(valid, nullptr);
   // Only raftkv's format can be resumed, so a client asks for it by asking for that.
   const bool wants_own_format = request->resumable() || request->resume_id() != 0;
   if (sends_etcd_snapshots_ && !wants_own_format) request->set_etcd_format(true);
   call->ReadCredentials();
   gate->Admit(spec, &call->context, request, [=, this](const Status& admitted) {
     gate->Audit(spec, call->context, "", admitted);
-    if (!admitted.ok()) {
-      call->Finish(admitted, nullptr);
-      return;
-    }
+    if (!admitted.ok()) return call->Finish(admitted, nullptr);
     const std::shared_ptr<ClientCounts> counts =
         clients_.recorder.CountsOf(SenderOf(call->context));
     ++counts->calls;

@@ -51,10 +51,7 @@ void RequestPath::Barrier(ReadNeeds needs, std::function<void(Status)> done,
   // Asks after the barrier, so that a member that starts late finds the raise in the log.
   auto raise_if_awaited = [this, done = std::move(done)](Status confirmed) {
     const store::AppliedRecord applied = store_->applied();
-    if (!confirmed.ok() || !applied.awaits_raise) {
-      done(std::move(confirmed));
-      return;
-    }
+    if (!confirmed.ok() || !applied.awaits_raise) return done(std::move(confirmed));
     const std::string body = RaiseAfterRestore(applied, static_cast<int64_t>(WallClockMs()));
     raft_->Write(store::EncodeCommand(store::CommandType::kRaiseRevision, NextRequestId(), {}, body,
                                       ToLog(OwnContext().caller)),

@@ -95,6 +95,20 @@ class RequestPath {
   // was committed when the request came.
   template <typename Result>
   void Read(bool serializable, Reading<Result> reading);
+  // Does the same for a small read, whose response gets the newest revision unless it has a header.
+  template <typename Response>
+  void Query(bool serializable, const RequestContext& context,
+             std::function<StatusOr<Response>()> query, Done<Response> done) {
+    const auto read = [this, query = std::move(query)] {
+      const int64_t revision = store_->revision();
+      StatusOr<Response> response = query();
+      if (response.ok() && !response->has_header())
+        response->mutable_header()->set_revision(revision);
+      return response;
+    };
+    Read<Response>(serializable,
+                   {.read = read, .origin = ReadOrigin::Of(context), .done = std::move(done)});
+  }
 
   // Calls `done` with OK when this node has applied what it `needs` of the entries that were committed
   // before the call. In a cluster that was just restored, it first has the revision raised. `timeout`
@@ -166,23 +180,15 @@ template <typename Result, typename Request>
 void RequestPath::Submit(store::CommandType type, const Request& request,
                          const RequestContext& context, Done<Result> done,
                          std::span<const store::GrowthBound> bounds) {
-  if (Status status = CheckVoting(); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
-  if (request.ByteSizeLong() > options_.request_bytes_max) {
-    done(ErrRequestTooLarge(), {});
-    return;
-  }
+  if (Status status = CheckVoting(); !status.ok()) return done(std::move(status), {});
+  if (request.ByteSizeLong() > options_.request_bytes_max) return done(ErrRequestTooLarge(), {});
   // The body is the end of a command, so it can be written in place. That saves a copy of the
   // value.
   std::string command = store::EncodeCommand(type, NextRequestId(), context.session, "",
                                              ToLog(context.caller), bounds);
   (void)request.AppendToString(&command);
-  if (Status status = CheckApplicable(type, command); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
+  if (Status status = CheckApplicable(type, command); !status.ok())
+    return done(std::move(status), {});
   EnterPhase(context.trace, Phase::kCommit);
   const Holder holder = context.holder();
   auto respond = [=, this, trace = context.trace,
@@ -227,10 +233,7 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
 template <typename Result>
 void RequestPath::Answer(const Reading<Result>& reading,
                          StatusOr<FieldsOf<Result>> response) const {
-  if (!response.ok()) {
-    reading.done(response.status(), {});
-    return;
-  }
+  if (!response.ok()) return reading.done(response.status(), {});
   FillHeader(response->mutable_header());
   reading.done(Status::Ok(), Result{*std::move(response)});
 }
@@ -256,10 +259,7 @@ void RequestPath::ReadNow(std::shared_ptr<Reading<Result>> reading) {
       event_loop_ != nullptr ? event_loop_ : rpc::EventLoop::OfClients();
   if (reading->read_at_once && loop != nullptr && loop->HasTime() &&
       health().cause != HealthCause::kLogHangs) {
-    if (auto response = reading->read_at_once()) {
-      Answer(*reading, *std::move(response));
-      return;
-    }
+    if (auto response = reading->read_at_once()) return Answer(*reading, *std::move(response));
   }
   readers_->Post([this, reading = std::move(reading)] { Answer(*reading, reading->read()); });
 }
@@ -268,15 +268,9 @@ template <typename Result>
 void RequestPath::Read(bool serializable, Reading<Result> reading) {
   Status status = CheckReadable();
   if (status.ok() && !serializable) status = CheckVoting();
-  if (!status.ok()) {
-    reading.done(std::move(status), {});
-    return;
-  }
+  if (!status.ok()) return reading.done(std::move(status), {});
   auto shared = std::make_shared<Reading<Result>>(std::move(reading));
-  if (serializable) {
-    ReadNow(std::move(shared));
-    return;
-  }
+  if (serializable) return ReadNow(std::move(shared));
   EnterPhase(shared->origin.trace, Phase::kReadIndex);
   const Holder holder = shared->origin.holder;
   auto ready = [this, shared = std::move(shared)](Status confirmed) {

@@ -1,5 +1,5 @@
-// Collects all that the gate needs to know about a type of request in a table of flags and
-// functions. The gate's code is then compiled once, and not once for each method.
+// Collects all that the gate needs to know about a type of request behind one
+// interface. The gate's code is then compiled once, and not once for each method.
 #pragma once
 
 #include <concepts>
@@ -22,23 +22,27 @@
 
 namespace raftkv::server {
 
-// The functions accept only requests of the type for which kRulesOf has made the table.
+// The functions accept only requests of the type for which kRulesOf has made the object.
 struct RequestRules {
   using Message = google::protobuf::Message;
 
-  // These come from call_rights.h.
-  bool needs_user;
-  Status (*check)(const NonRootUser& caller, const Message& request);
-  Status (*no_such_user)();
-  // Like `check`, but needs only the user's rights to keys. Null if the request is not about keys.
-  Status (*check_keys)(const store::Rights& rights, const Message& request);
+  constexpr RequestRules(bool right_needs_user, bool right_is_about_keys)
+      : needs_user(right_needs_user), is_about_keys(right_is_about_keys) {}
+  constexpr virtual ~RequestRules() = default;
 
+  // These two come from call_rights.h.
+  virtual Status Check(const NonRootUser& caller, const Message& request) const = 0;
+  virtual Status NoSuchUser() const = 0;
+  // Like Check, but needs only the user's rights to keys. Only for a request that `is_about_keys`.
+  virtual Status CheckKeys(const store::Rights& rights, const Message& request) const = 0;
   // Returns the error for an invalid request, which is the same whoever sends it.
-  Status (*validate)(const Message& request, int txn_ops_max);
+  virtual Status Validate(const Message& request, int txn_ops_max) const = 0;
   // Calls KeysOf.
-  std::string (*keys)(const Message& request);
-  // Returns a new, empty request, which the caller owns.
-  Message* (*make_request)();
+  virtual std::string Keys(const Message& request) const = 0;
+  virtual std::unique_ptr<Message> MakeRequest() const = 0;
+
+  const bool needs_user;
+  const bool is_about_keys;
 };
 
 // Removes from an answer what the caller may not see, or refuses it. `response` must have the type
@@ -84,48 +88,38 @@ inline bool IsRead(const etcdserverpb::TxnRequest& request, CallClass /*kind*/,
   return store::IsReadOnly(request) && !context.session.present();
 }
 
-// Implements the functions of RequestRules for one type of request.
 template <typename Request, typename Right>
-class TypedRules {
- public:
-  static constexpr RequestRules Table() {
-    RequestRules rules{.needs_user = Right::kNeedsUser,
-                       .check = &Check,
-                       .no_such_user = &Right::NoSuchUser,
-                       .check_keys = nullptr,
-                       .validate = &Validate,
-                       .keys = &Keys,
-                       .make_request = &MakeRequest};
-    if constexpr (std::derived_from<Right, ByKeys>) rules.check_keys = &CheckKeys;
-    return rules;
-  }
+struct TypedRules final : RequestRules {
+  static constexpr bool kIsAboutKeys = std::derived_from<Right, ByKeys>;
 
- private:
-  using Message = google::protobuf::Message;
+  constexpr TypedRules() : RequestRules(Right::kNeedsUser, kIsAboutKeys) {}
 
-  static Status Check(const NonRootUser& caller, const Message& request) {
+  Status Check(const NonRootUser& caller, const Message& request) const override {
     return Right::Check(caller, static_cast<const Request&>(request));
   }
-  static Status CheckKeys(const store::Rights& rights, const Message& request) {
-    return store::Authorize(rights, static_cast<const Request&>(request));
+  Status NoSuchUser() const override { return Right::NoSuchUser(); }
+  Status CheckKeys(const store::Rights& rights, const Message& request) const override {
+    if constexpr (kIsAboutKeys)
+      return store::Authorize(rights, static_cast<const Request&>(request));
+    return ErrPermissionDenied();
   }
-  static Status Validate(const Message& request, int txn_ops_max) {
+  Status Validate(const Message& request, int txn_ops_max) const override {
+    const auto& typed = static_cast<const Request&>(request);
     if constexpr (std::same_as<Request, etcdserverpb::TxnRequest>) {
-      return store::Validate(static_cast<const Request&>(request), txn_ops_max);
-    } else if constexpr (requires(const Request& typed) { store::Validate(typed); }) {
-      return store::Validate(static_cast<const Request&>(request));
-    } else {
-      return Status::Ok();
+      return store::Validate(typed, txn_ops_max);
+    } else if constexpr (requires { store::Validate(typed); }) {
+      return store::Validate(typed);
     }
+    return Status::Ok();
   }
-  static std::string Keys(const Message& request) {
+  std::string Keys(const Message& request) const override {
     return KeysOf(static_cast<const Request&>(request));
   }
-  static Message* MakeRequest() { return new Request; }
+  std::unique_ptr<Message> MakeRequest() const override { return std::make_unique<Request>(); }
 };
 
 template <typename Request, typename Right>
-inline constexpr RequestRules kRulesOf = TypedRules<Request, Right>::Table();
+inline constexpr TypedRules<Request, Right> kRulesOf;
 
 // Calls `limit` with the response, and with each piece of the keys that are encoded apart from it.
 // Those can only be refused, not changed.

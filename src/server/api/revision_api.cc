@@ -19,10 +19,7 @@ void RevisionApi::Raise(raftkvpb::RaiseRequest request, const RequestContext& co
          {});
     return;
   }
-  if (Status status = path_->CheckWritable(); !status.ok()) {
-    done(std::move(status), {});
-    return;
-  }
+  if (Status status = path_->CheckWritable(); !status.ok()) return done(std::move(status), {});
   raftkvpb::RaiseCommand raise;
   raise.set_revision(store::RevisionToGoOnAt(std::max(request.above(), store_->revision()),
                                              std::chrono::system_clock::now()));
@@ -51,71 +48,47 @@ void RevisionApi::ProtectCopy(raftkvpb::ProtectCopyRequest request, const Reques
   path_->Submit(store::CommandType::kProtectCopy, request, context, std::move(done));
 }
 
-void RevisionApi::At(raftkvpb::AtRequest request, const RequestContext& /*context*/,
-                     Done<raftkvpb::AtResponse> done) {
-  const auto read = [this, time_ms = request.time_ms()]() -> StatusOr<raftkvpb::AtResponse> {
-    RAFTKV_ASSIGN_OR_RETURN(const auto times, store_->ReadTimes());
-    RAFTKV_ASSIGN_OR_RETURN(const store::RevisionAtTime found, times->At(time_ms));
-    // Between a survivor's last write and its recovery, the cluster may have made writes that it missed.
-    const ClusterHistory history = history_->Get();
-    for (const HistoryBranch& branch : history.ancestors) {
-      const bool was_only_voter =
-          branch.cluster == history.cluster && found.revision != store_->applied().bumped_to;
-      if (time_ms >= branch.time_ms || was_only_voter) continue;
-      const StatusOr<store::RevisionAtTime> last = times->At(branch.time_ms);
-      if (!last.ok() || last->revision != found.revision) continue;
-      return Status(
-          Code::kOutOfRange,
-          "raftkv: the cluster was recovered after that time, and may lack the writes before it");
-    }
-    raftkvpb::AtResponse response;
-    response.mutable_header()->set_revision(times->revision());
-    response.set_revision(found.revision);
-    response.set_time_ms(found.time_ms);
-    response.set_is_estimate(found.is_estimate);
-    return response;
-  };
-  path_->Read<raftkvpb::AtResponse>(/*serializable=*/false,
-                                    {.read = read, .done = std::move(done)});
-}
-
-void RevisionApi::Times(raftkvpb::TimesRequest request, const RequestContext& /*context*/,
-                        Done<raftkvpb::TimesResponse> done) {
-  // Each takes a seek on a thread that small reads share.
-  constexpr int kRevisionsMax = 1000;
-  if (request.revisions_size() > kRevisionsMax) {
-    done(InvalidArgument("raftkv: ask for the times of at most " + std::to_string(kRevisionsMax) +
-                         " revisions at once"),
-         {});
-    return;
+StatusOr<raftkvpb::AtResponse> RevisionApi::At(const raftkvpb::AtRequest& request) const {
+  RAFTKV_ASSIGN_OR_RETURN(const auto times, store_->ReadTimes());
+  RAFTKV_ASSIGN_OR_RETURN(const store::RevisionAtTime found, times->At(request.time_ms()));
+  // Between a survivor's last write and its recovery, the cluster may have made writes that it missed.
+  const ClusterHistory history = history_->Get();
+  for (const HistoryBranch& branch : history.ancestors) {
+    const bool was_only_voter =
+        branch.cluster == history.cluster && found.revision != store_->applied().bumped_to;
+    if (request.time_ms() >= branch.time_ms || was_only_voter) continue;
+    const StatusOr<store::RevisionAtTime> last = times->At(branch.time_ms);
+    if (!last.ok() || last->revision != found.revision) continue;
+    return Status(
+        Code::kOutOfRange,
+        "raftkv: the cluster was recovered after that time, and may lack the writes before it");
   }
-  const auto read = [this, asked = std::move(request)]() -> StatusOr<raftkvpb::TimesResponse> {
-    RAFTKV_ASSIGN_OR_RETURN(const auto times, store_->ReadTimes());
-    raftkvpb::TimesResponse response;
-    response.mutable_header()->set_revision(times->revision());
-    for (const int64_t revision : asked.revisions()) {
-      RAFTKV_ASSIGN_OR_RETURN(const int64_t time_ms, times->TimeOf(revision));
-      response.add_times_ms(time_ms);
-    }
-    return response;
-  };
-  path_->Read<raftkvpb::TimesResponse>(/*serializable=*/false,
-                                       {.read = read, .done = std::move(done)});
+  raftkvpb::AtResponse response;
+  response.mutable_header()->set_revision(times->revision());
+  response.set_revision(found.revision);
+  response.set_time_ms(found.time_ms);
+  response.set_is_estimate(found.is_estimate);
+  return response;
 }
 
-void RevisionApi::ParseTime(raftkvpb::ParseTimeRequest request, const RequestContext& /*context*/,
-                            Done<raftkvpb::ParseTimeResponse> done) {
-  if (request.time_zone().empty()) request.set_time_zone("UTC");
-  const auto read = [this, asked = std::move(request)]() -> StatusOr<raftkvpb::ParseTimeResponse> {
-    RAFTKV_ASSIGN_OR_RETURN(const int64_t time_ms,
-                            ParseMoment(asked.text(), NowMs(), asked.time_zone()));
-    raftkvpb::ParseTimeResponse response;
-    response.mutable_header()->set_revision(store_->revision());
-    response.set_time_ms(time_ms);
-    return response;
-  };
-  path_->Read<raftkvpb::ParseTimeResponse>(/*serializable=*/true,
-                                           {.read = read, .done = std::move(done)});
+StatusOr<raftkvpb::TimesResponse> RevisionApi::Times(const raftkvpb::TimesRequest& request) const {
+  RAFTKV_ASSIGN_OR_RETURN(const auto times, store_->ReadTimes());
+  raftkvpb::TimesResponse response;
+  response.mutable_header()->set_revision(times->revision());
+  for (const int64_t revision : request.revisions()) {
+    RAFTKV_ASSIGN_OR_RETURN(const int64_t time_ms, times->TimeOf(revision));
+    response.add_times_ms(time_ms);
+  }
+  return response;
+}
+
+StatusOr<raftkvpb::ParseTimeResponse> RevisionApi::ParseTime(
+    const raftkvpb::ParseTimeRequest& request) const {
+  const std::string zone = request.time_zone().empty() ? "UTC" : request.time_zone();
+  RAFTKV_ASSIGN_OR_RETURN(const int64_t time_ms, ParseMoment(request.text(), NowMs(), zone));
+  raftkvpb::ParseTimeResponse response;
+  response.set_time_ms(time_ms);
+  return response;
 }
 
 }  // namespace raftkv::server

@@ -9,7 +9,7 @@
 
 namespace raftkv::server {
 
-// All functions are thread-safe and don't block.
+// All functions are thread-safe. They don't block unless their comment says so.
 class RevisionApi {
  public:
   // Keeps the pointers, which must outlive this object.
@@ -22,13 +22,10 @@ class RevisionApi {
             Done<etcdserverpb::CompactionResponse> done);
   void ProtectCopy(raftkvpb::ProtectCopyRequest request, const RequestContext& context,
                    Done<etcdserverpb::CompactionResponse> done);
-  // These two are linearizable reads.
-  void At(raftkvpb::AtRequest request, const RequestContext& context,
-          Done<raftkvpb::AtResponse> done);
-  void Times(raftkvpb::TimesRequest request, const RequestContext& context,
-             Done<raftkvpb::TimesResponse> done);
-  void ParseTime(raftkvpb::ParseTimeRequest request, const RequestContext& context,
-                 Done<raftkvpb::ParseTimeResponse> done);
+  // These may wait for the disk.
+  StatusOr<raftkvpb::AtResponse> At(const raftkvpb::AtRequest& request) const;
+  StatusOr<raftkvpb::TimesResponse> Times(const raftkvpb::TimesRequest& request) const;
+  StatusOr<raftkvpb::ParseTimeResponse> ParseTime(const raftkvpb::ParseTimeRequest& request) const;
 
  private:
   RequestPath* const path_;

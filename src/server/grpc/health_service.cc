@@ -38,10 +38,8 @@ class HealthService::Watcher final : public StreamCall::Handler,
   // StreamCall::Handler
   void OnRead(bool ok) override {
     grpc::health::v1::HealthCheckRequest request;
-    if (ok && !call_->Parse(&request)) {
-      End({Code::kInternal, "raftkv: not a HealthCheckRequest"});
-      return;
-    }
+    if (ok && !call_->Parse(&request))
+      return End({Code::kInternal, "raftkv: not a HealthCheckRequest"});
     bool ended = !ok;
     service_ = request.service();
     {
@@ -93,10 +91,8 @@ void HealthService::AddTo(Methods* methods) {
   Method check{{"/grpc.health.v1.Health/Check", CallClass::kProbe}};
   check.serve = [this](ServerCall* call) {
     grpc::health::v1::HealthCheckRequest request;
-    if (!call->Read(&request)) {
-      call->Finish({Code::kInternal, "raftkv: not a HealthCheckRequest"}, nullptr);
-      return;
-    }
+    if (!call->Read(&request))
+      return call->Finish({Code::kInternal, "raftkv: not a HealthCheckRequest"}, nullptr);
     Response response;
     response.set_status(StatusOf(request.service()));
     const bool is_known = response.status() != Response::SERVICE_UNKNOWN;

@@ -64,10 +64,8 @@ class MethodServer::RequestCall : public Served, public ServerCall {
     }
     method_runs_ = true;
     const Method& method = *stream_->method();
-    if (Status status = stream_->fields().ReadContext(method, &context); !status.ok()) {
-      Finish(status, nullptr);
-      return;
-    }
+    if (Status status = stream_->fields().ReadContext(method, &context); !status.ok())
+      return Finish(status, nullptr);
     method.serve(this);
   }
   void OnMessagesEnd() override {
@@ -246,14 +244,9 @@ class MethodServer::AnswerStream final : public RequestCall {
 
 void MethodServer::Incoming::OnHeaders() {
   has_begun_ = true;
-  if (fields_.has_malformed_timeout) {
-    Finish(rpc::kInternalCode, "malformed grpc-timeout: it is a number and one of HMSmun");
-    return;
-  }
-  if (method_ == nullptr) {
-    Finish(rpc::kUnimplementedCode, "unknown method " + unknown_path_);
-    return;
-  }
+  if (fields_.has_malformed_timeout)
+    return Finish(rpc::kInternalCode, "malformed grpc-timeout: it is a number and one of HMSmun");
+  if (method_ == nullptr) return Finish(rpc::kUnimplementedCode, "unknown method " + unknown_path_);
   if (method_->kind == CallClass::kRenewal) connection()->Favor();
   if (!IsFrequent(method_->kind)) NoteIfOperator(*caller_, *method_);
   if (method_->serve_stream) {

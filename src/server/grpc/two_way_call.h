@@ -21,10 +21,8 @@ class MethodServer::TwoWayCall final : public Served, public StreamCall {
 
   void Begin() {
     const Method& method = *stream_->method();
-    if (Status status = stream_->fields().ReadContext(method, &context); !status.ok()) {
-      Finish(status);
-      return;
-    }
+    if (Status status = stream_->fields().ReadContext(method, &context); !status.ok())
+      return Finish(status);
     if (context.deadline != std::chrono::system_clock::time_point::max()) {
       const auto left = context.deadline - std::chrono::system_clock::now();
       timer_ = loop_->SetTimer(rpc::EventLoop::Clock::now() + left, [this] {

@@ -596,7 +596,7 @@ class BareGateTest : public GateTest {
   // Returns the rules of the first call in the table that takes such a request.
   const RequestRules* RulesOf(const Message& request) {
     for (const Method& method : api_->methods()) {
-      const std::unique_ptr<Message> taken(method.rules->make_request());
+      const std::unique_ptr<Message> taken = method.rules->MakeRequest();
       if (taken->GetDescriptor() == request.GetDescriptor()) return method.rules;
     }
     return nullptr;

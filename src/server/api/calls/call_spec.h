@@ -21,6 +21,7 @@ enum CallTrait : unsigned {
   // member knows.
   kKnownRights = 8,
   kBeforeReplay = 16,  // it must be able to show why a starting member takes long to replay its log
+  kSerializable = 32,  // a query that is answered without asking the cluster
 };
 
 struct CallSpec {

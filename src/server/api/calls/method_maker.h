@@ -14,19 +14,22 @@ class MethodMaker {
 
   // Returns a method with one request and one response. The gate checks each call before `serve` gets it.
   template <typename Right, typename Api, typename Request, typename Result>
-  Method Unary(CallSpec spec, Api* api,
+  Method Unary(const CallSpec& spec, Api* api,
                void (Api::*serve)(Request, const RequestContext&, Done<Result>)) const {
-    spec.rules = &kRulesOf<Request, Right>;
-    Method method = Declare(spec, /*streams=*/false);
-    method.serve = [s = services_, spec, counts = services_->calls.Add(spec.path, "unary"),
-                    serve = std::bind_front(serve, api)](ServerCall* call) {
-      call->timer.Start(counts);
-      Request request;
-      if (const Status status = Take(s, spec, call, &request); !status.ok())
-        return call->Finish(status, nullptr);
-      s->gate.Pass<Result>(call, spec, std::move(request), serve);
+    return Serving<Right, Request, Result>(spec, std::bind_front(serve, api));
+  }
+
+  // Does the same for a small read. `query` runs after a read barrier, and may wait for the disk.
+  template <typename Right, typename Api, typename Request, typename Response>
+  Method Query(const CallSpec& spec, const Api* api,
+               StatusOr<Response> (Api::*query)(const Request&) const) const {
+    const auto serve = [path = &services_->path, is_serializable = spec.Has(kSerializable), api,
+                        query](Request request, const RequestContext& context,
+                               Done<Response> done) {
+      path->Query<Response>(is_serializable, context,
+                            std::bind_front(query, api, std::move(request)), std::move(done));
     };
-    return method;
+    return Serving<Right, Request, Response>(spec, serve);
   }
 
   // Returns a method that exchanges messages with its client, or that must learn when the client has
@@ -62,6 +65,21 @@ class MethodMaker {
   }
 
  private:
+  template <typename Right, typename Request, typename Result>
+  Method Serving(CallSpec spec, auto serve) const {
+    spec.rules = &kRulesOf<Request, Right>;
+    Method method = Declare(spec, /*streams=*/false);
+    method.serve = [s = services_, spec, counts = services_->calls.Add(spec.path, "unary"),
+                    serve](ServerCall* call) {
+      call->timer.Start(counts);
+      Request request;
+      if (const Status status = Take(s, spec, call, &request); !status.ok())
+        return call->Finish(status, nullptr);
+      s->gate.Pass<Result>(call, spec, std::move(request), serve);
+    };
+    return method;
+  }
+
   Method Declare(const CallSpec& spec, bool streams) const {
     Admission* const admission = &services_->admission;
     Method method{spec};
