@@ -77,7 +77,7 @@ raftkv_library(raftkv_server
     http/gateway/answer_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
-    node/backup_disk.cc node/restore_report.cc node/relayed_call.cc metrics/site_metrics.cc
+    node/backup_disk.cc node/restore_report.cc node/relayed_call.cc
     activity/activity_recorder.cc activity/call_trace.cc activity/client_table.cc activity/event_journal.cc
     activity/key_space.cc activity/lock_list.cc activity/slow_log.cc activity/traffic.cc
     grpc/deferred_sender.cc http/gateway/long_json.cc http/long_text.cc

@@ -66,7 +66,7 @@ Status App::Start() {
 
 Status App::Open() {
   // Certificates come first, so that an unusable file is reported at once.
-  RAFTKV_ASSIGN_OR_RETURN(certificates_, OpenCertificates(options_, &metrics_));
+  RAFTKV_ASSIGN_OR_RETURN(certificates_, OpenCertificates(options_));
   RAFTKV_ASSIGN_OR_RETURN(descriptors_, ClaimDescriptors());
   if (backup::PlaceOptions place = options_.backup.to; !place.place.empty()) {
     // The backup may share a disk with the data, which must never run out for its sake.
@@ -76,8 +76,8 @@ Status App::Open() {
   RAFTKV_ASSIGN_OR_RETURN(
       directory_, OpenNodeDirectory(options_, memory_, certificates_, descriptors_.tables_max,
                                     backup_place_.get(), stop_));
-  RAFTKV_ASSIGN_OR_RETURN(
-      authentication_, OpenAuthentication(options_, identity().id, &memory_.refusals(), &metrics_));
+  RAFTKV_ASSIGN_OR_RETURN(authentication_,
+                          OpenAuthentication(options_, identity().id, &memory_.refusals()));
   RAFTKV_RETURN_IF_ERROR(RecordStart(identity().data_dir, &directory_.started->data));
   // Not earlier: a start that is refused must leave the directory as it is.
   journal_.Open(identity().data_dir);
@@ -128,9 +128,13 @@ void App::Assemble(wal::CommitNote commit_note) {
   };
   api_ = std::make_unique<NodeApi>(options_, identity(), parts, MakeMaintenanceWork(),
                                    member_->recovered().log.membership);
-  AddMetrics(&metrics_, [this] { return api_->watch().loop().stats(); });
-  AddMetrics(&metrics_, &memory_);
-  metrics_.Add(&api_->calls());
+  metrics_.Add([this](Scrape* out) {
+    AddMetrics(out, api_->watch().loop().stats());
+    AddMetrics(out, &memory_);
+    AddMetrics(out, authentication_.logins.get(), authentication_.audit.get());
+    AddMetrics(out, "client", certificates_.client.own.get());
+    AddMetrics(out, "peer", certificates_.peer.own.get());
+  });
   api_->cluster().SetForeignNodes(
       [this] { return recovery_watch_->supervisor().ForeignNodesEverSeen(); });
   for (const MemberOptions& each : identity().initial_cluster)

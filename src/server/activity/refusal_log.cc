@@ -1,7 +1,10 @@
 #include "server/activity/refusal_log.h"
 
+#include <string>
+
 #include "common/events/events.h"
 #include "common/formats/terminal.h"
+#include "server/metrics/scrape.h"
 
 namespace raftkv::server {
 namespace {
@@ -63,29 +66,18 @@ void RefusalLog::AddToReport(raftkvpb::ReportResponse* report) const {
 }
 
 // Anybody may read the metrics, so they name no user.
-std::vector<prometheus::MetricFamily> RefusalLog::Collect() const {
-  prometheus::MetricFamily counts{"raftkv_refusals_total",
-                                  "How often a limit had no room for a client",
-                                  prometheus::MetricType::Counter,
-                                  {}};
-  prometheus::MetricFamily holders{
-      "raftkv_limit_holder",
-      "1, with the address that held the most of a limit at its last refusal",
-      prometheus::MetricType::Gauge,
-      {}};
+void RefusalLog::Collect(Scrape* out) const {
   const MutexLock lock(&mutex_);
   for (size_t i = 0; i < kLimits; ++i) {
-    const std::string name(TextOf(static_cast<Limit>(i)).name);
-    prometheus::ClientMetric& count = counts.metric.emplace_back();
-    count.label = {{"limit", name}};
-    count.counter.value = static_cast<double>(refusals_->count(static_cast<Limit>(i)));
+    const auto limit = static_cast<Limit>(i);
+    const std::string name(TextOf(limit).name);
+    out->SetCounter("raftkv_refusals_total", "How often a limit had no room for a client",
+                    static_cast<double>(refusals_->count(limit)), {{"limit", name}});
     if (seen_[i].holder.address().empty()) continue;
-    prometheus::ClientMetric& holder = holders.metric.emplace_back();
-    holder.label = {{"address", seen_[i].holder.address()}, {"limit", name}};
-    holder.gauge.value = 1;
+    out->SetGauge("raftkv_limit_holder",
+                  "1, with the address that held the most of a limit at its last refusal", 1,
+                  {{"address", seen_[i].holder.address()}, {"limit", name}});
   }
-  if (holders.metric.empty()) return {counts};
-  return {counts, holders};
 }
 
 }  // namespace raftkv::server

@@ -2,11 +2,8 @@
 // in the member's report.
 #pragma once
 
-#include <prometheus/metric_family.h>
-
 #include <array>
-#include <string>
-#include <vector>
+#include <cstdint>
 
 #include "common/machine/mutex.h"
 #include "monitor.pb.h"
@@ -14,6 +11,8 @@
 #include "server/admission/rooms/refusals.h"
 
 namespace raftkv::server {
+
+struct Scrape;
 
 // Thread-safe.
 class RefusalLog {
@@ -26,7 +25,7 @@ class RefusalLog {
   void Step(int64_t now_ms);
   // These two are as of the last step.
   void AddToReport(raftkvpb::ReportResponse* report) const;
-  std::vector<prometheus::MetricFamily> Collect() const;
+  void Collect(Scrape* out) const;
 
  private:
   struct Seen {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <bit>
-#include <cmath>
 #include <string>
 
+#include "server/metrics/scrape.h"
 #include "server/net/rpc_status.h"
 
 namespace raftkv::server {
@@ -16,28 +16,6 @@ constexpr const char* kGrpcCodeNames[MethodCounts::kGrpcCodes] = {
     "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
     "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
     "DataLoss", "Unauthenticated"};
-
-prometheus::ClientMetric& AddSeries(const MethodCounts& method, prometheus::MetricFamily* family) {
-  const size_t slash = method.path.rfind('/');
-  prometheus::ClientMetric& series = family->metric.emplace_back();
-  series.label = {{"grpc_method", std::string(method.path.substr(slash + 1))},
-                  {"grpc_service", std::string(method.path.substr(1, slash - 1))},
-                  {"grpc_type", std::string(method.type)}};
-  return series;
-}
-
-prometheus::ClientMetric::Histogram DurationsOf(const MethodCounts& method) {
-  prometheus::ClientMetric::Histogram histogram;
-  double bound = std::chrono::duration<double>(MethodCounts::kFirstBucket).count();
-  for (const std::atomic<uint64_t>& count : method.by_duration) {
-    histogram.sample_count += count;
-    histogram.bucket.push_back({histogram.sample_count, bound});
-    bound *= 2;
-  }
-  histogram.bucket.back().upper_bound = INFINITY;
-  histogram.sample_sum = static_cast<double>(method.microseconds) * 1e-6;
-  return histogram;
-}
 
 }  // namespace
 
@@ -64,27 +42,31 @@ MethodCounts* CallMetrics::Add(std::string_view path, std::string_view type) {
   return &counts;
 }
 
-std::vector<prometheus::MetricFamily> CallMetrics::Collect() const {
-  using prometheus::MetricType;
-  prometheus::MetricFamily started{"grpc_server_started_total", "Calls that clients began",
-                                   MetricType::Counter};
-  prometheus::MetricFamily handled{"grpc_server_handled_total", "Calls that ended, by result",
-                                   MetricType::Counter};
-  prometheus::MetricFamily seconds{"grpc_server_handling_seconds",
-                                   "Time from a request to its answer", MetricType::Histogram};
+void CallMetrics::Collect(Scrape* out) const {
+  using enum Scrape::Type;
+  Metric& started = out->Declare(Counter, "grpc_server_started_total", "Calls that clients began");
+  Metric& handled =
+      out->Declare(Counter, "grpc_server_handled_total", "Calls that ended, by result");
+  Metric& seconds =
+      out->Declare(Histogram, "grpc_server_handling_seconds", "Time from a request to its answer");
   for (const MethodCounts& method : methods_) {
     if (method.started == 0) continue;
-    AddSeries(method, &started).counter.value = static_cast<double>(method.started);
+    const size_t slash = method.path.rfind('/');
+    prometheus::Labels labels{{"grpc_method", std::string(method.path.substr(slash + 1))},
+                              {"grpc_service", std::string(method.path.substr(1, slash - 1))},
+                              {"grpc_type", std::string(method.type)}};
+    started.Set(static_cast<double>(method.started), labels);
+    if (method.type == "unary") {
+      seconds.SetDurations(MethodCounts::kFirstBucket, method.by_duration,
+                           std::chrono::microseconds(method.microseconds.load()), labels);
+    }
     for (size_t code = 0; code < MethodCounts::kGrpcCodes; ++code) {
       // Dashboards count open streams as started minus handled, so one series must always exist.
       if (code != 0 && method.by_code[code] == 0) continue;
-      prometheus::ClientMetric& series = AddSeries(method, &handled);
-      series.label.insert(series.label.begin(), {"grpc_code", kGrpcCodeNames[code]});
-      series.counter.value = static_cast<double>(method.by_code[code]);
+      labels["grpc_code"] = kGrpcCodeNames[code];
+      handled.Set(static_cast<double>(method.by_code[code]), labels);
     }
-    if (method.type == "unary") AddSeries(method, &seconds).histogram = DurationsOf(method);
   }
-  return {started, handled, seconds};
 }
 
 }  // namespace raftkv::server

@@ -3,18 +3,17 @@
 // prometheus-cpp's own histograms take a lock for each sample, so this uses atomic counters.
 #pragma once
 
-#include <prometheus/metric_family.h>
-
 #include <array>
 #include <atomic>
 #include <chrono>
 #include <deque>
 #include <string_view>
-#include <vector>
 
 #include "common/status.h"
 
 namespace raftkv::server {
+
+struct Scrape;
 
 // Holds the counts of one method.
 struct MethodCounts {
@@ -53,8 +52,8 @@ class CallMetrics {
   // thread-safe.
   MethodCounts* Add(std::string_view path, std::string_view type);
 
-  // Returns the counts of all methods that were called, under etcd's names. Thread-safe.
-  std::vector<prometheus::MetricFamily> Collect() const;
+  // Sets the counts of all methods that were called, under etcd's names. Thread-safe.
+  void Collect(Scrape* out) const;
 
  private:
   std::deque<MethodCounts> methods_;

@@ -1,11 +1,9 @@
 #include "server/metrics/metrics.h"
 
-#include <prometheus/counter.h>
 #include <prometheus/text_serializer.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -29,7 +27,11 @@ double Seconds(const timeval& time) {
   return static_cast<double>(time.tv_sec) + static_cast<double>(time.tv_usec) * 1e-6;
 }
 
-void CollectProcess(Metrics* out) {
+void CollectProcess(double start_seconds, Scrape* out) {
+  out->SetGauge("process_start_time_seconds", "When this process started, since 1970",
+                start_seconds);
+  out->SetGauge("raftkv_version_info", "1, with the version of raftkv", 1,
+                {{"version", Version()}});
   std::ifstream statm("/proc/self/statm");
   uint64_t pages_total = 0;
   uint64_t pages_resident = 0;
@@ -60,11 +62,8 @@ double UnixSeconds(std::chrono::system_clock::time_point time) {
   return std::chrono::duration<double>(time.time_since_epoch()).count();
 }
 
-Metrics::Metrics() : sources_{CollectProcess} {
-  SetGauge("process_start_time_seconds", "When this process started, since 1970",
-           UnixSeconds(std::chrono::system_clock::now()));
-  SetGauge("raftkv_version_info", "1, with the version of raftkv", 1, {{"version", Version()}});
-}
+Metrics::Metrics()
+    : sources_{std::bind_front(CollectProcess, UnixSeconds(std::chrono::system_clock::now()))} {}
 
 void Metrics::Add(Source source) {
   std::lock_guard lock(mutex_);
@@ -76,46 +75,28 @@ void Metrics::AddFromDisk(Source source) {
   disk_sources_.push_back(std::move(source));
 }
 
-void Metrics::Add(const CallMetrics* calls) {
-  AddFamilies([calls] { return calls->Collect(); });
-}
-
-void Metrics::AddFamilies(Families families) {
-  std::lock_guard lock(mutex_);
-  families_.push_back(std::move(families));
-}
-
 prometheus::Histogram* Metrics::Durations(const std::string& name, const std::string& help,
                                           const prometheus::Labels& labels) {
-  return &prometheus::BuildHistogram().Name(name).Help(help).Register(registry_).Add(
-      labels, LatencyBuckets());
-}
-
-prometheus::Family<prometheus::Gauge>& Metrics::Gauges(const std::string& name,
-                                                       const std::string& help) {
-  return prometheus::BuildGauge().Name(name).Help(help).Register(registry_);
-}
-
-void Metrics::SetGauge(const std::string& name, const std::string& help, double value,
-                       const prometheus::Labels& labels) {
-  Gauges(name, help).Add(labels).Set(value);
-}
-
-void Metrics::SetCounter(const std::string& name, const std::string& help, double total,
-                         const prometheus::Labels& labels) {
-  auto& counter = prometheus::BuildCounter().Name(name).Help(help).Register(registry_).Add(labels);
-  counter.Increment(total - counter.Value());
+  return &prometheus::BuildHistogram()
+              .Name(name)
+              .Help(help)
+              .Register(histograms_)
+              .Add(labels, LatencyBuckets());
 }
 
 std::vector<prometheus::MetricFamily> Metrics::Collect() {
   if (!disk_hangs_()) {
-    std::lock_guard lock(disk_mutex_);
-    for (const Source& source : disk_sources_) source(this);
+    std::lock_guard disk_lock(disk_mutex_);
+    Scrape read;
+    for (const Source& source : disk_sources_) source(&read);
+    std::lock_guard lock(mutex_);
+    from_disk_ = std::move(read);
   }
   std::lock_guard lock(mutex_);
-  for (const Source& source : sources_) source(this);
-  std::vector<prometheus::MetricFamily> families = registry_.Collect();
-  for (const Families& more : families_) std::ranges::move(more(), std::back_inserter(families));
+  Scrape scrape = from_disk_;
+  for (const Source& source : sources_) source(&scrape);
+  std::vector<prometheus::MetricFamily> families = histograms_.Collect();
+  for (auto& [name, metric] : scrape.metrics) families.push_back(std::move(metric));
   return families;
 }
 

@@ -1,11 +1,13 @@
 #include "server/metrics/part_metrics.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <map>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "store/engine/state_size.h"
 
@@ -52,11 +54,7 @@ TableBytes TableBytesWritten(store::Engine* engine, rocksdb::ColumnFamilyHandle*
           bytes("compaction.L" + last + ".WriteGB")};
 }
 
-void SetQueueDepth(Metrics* out, const std::string& queue, size_t depth) {
-  out->SetGauge("raftkv_queue_depth", "Items that wait in a queue", depth, {{"queue", queue}});
-}
-
-void CollectRaft(Metrics* out, const RaftStatus& status) {
+void CollectRaft(Scrape* out, const RaftStatus& status) {
   out->SetGauge("raftkv_raft_is_leader", "1 while this node leads",
                 status.role == raft::Role::kLeader ? 1 : 0);
   for (const auto role : {raft::Role::kFollower, raft::Role::kPreCandidate, raft::Role::kCandidate,
@@ -109,9 +107,13 @@ void CollectRaft(Metrics* out, const RaftStatus& status) {
                   status.log_cuts);
   out->SetCounter("raftkv_snapshots_installed_total", "Snapshots that took the place of this state",
                   status.snapshots_installed);
+  for (const raft::PeerStatus& peer : status.peers) {
+    out->SetGauge("raftkv_raft_peer_match_index", "Highest index a follower is known to hold",
+                  peer.match.value(), {{"peer", std::to_string(peer.id.value())}});
+  }
 }
 
-void CollectHealth(Metrics* out, Health health, const RaftStatus& status) {
+void CollectHealth(Scrape* out, Health health, const RaftStatus& status) {
   for (int i = 0; i <= static_cast<int>(HealthState::kCutOff); ++i) {
     const auto state = static_cast<HealthState>(i);
     out->SetGauge("raftkv_health_state",
@@ -129,176 +131,153 @@ void CollectHealth(Metrics* out, Health health, const RaftStatus& status) {
                   status.hand_overs);
 }
 
-Metrics::Source FollowerMetrics(const RaftLoop* loop) {
-  return [loop, gauges = std::vector<prometheus::Gauge*>()](Metrics* out) mutable {
-    auto& matches =
-        out->Gauges("raftkv_raft_peer_match_index", "Highest index a follower is known to hold");
-    // A former leader must not go on to report its followers.
-    for (prometheus::Gauge* gauge : std::exchange(gauges, {})) matches.Remove(gauge);
-    const RaftStatus status = loop->status();
-    for (const raft::PeerStatus& peer : status.peers) {
-      gauges.push_back(&matches.Add({{"peer", std::to_string(peer.id.value())}}));
-      gauges.back()->Set(peer.match.value());
-    }
-  };
+// A member's site and, at the leader, how far the standbys are behind.
+void CollectSites(Scrape* out, const RaftStatus& status, NodeId self) {
+  if (status.membership == nullptr) return;
+  const Membership& members = *status.membership;
+  if (const std::string site = members.InfoOf(self).site; !site.empty()) {
+    out->SetGauge("raftkv_site_active",
+                  "1 while this member's site votes, and 0 while it is a standby",
+                  members.IsActive(site) ? 1 : 0, {{"site", site}});
+  }
+  if (status.standbys == nullptr) return;
+  for (const StandbyStatus& standby : *status.standbys) {
+    const prometheus::Labels labels{{"member", fmt::format("{:x}", standby.id.value())},
+                                    {"site", members.InfoOf(standby.id).site}};
+    out->SetGauge("raftkv_standby_lag_seconds",
+                  "Age of the oldest committed entry that a standby lacks",
+                  std::chrono::duration<double>(standby.lag).count(), labels);
+    out->SetGauge("raftkv_standby_lag_entries", "Committed entries that a standby lacks",
+                  standby.entries_behind, labels);
+    out->SetGauge("raftkv_standby_ready", "1 while a standby is healthy and could vote at once",
+                  standby.is_ready ? 1 : 0, labels);
+  }
 }
 
 }  // namespace
 
-void AddMetrics(Metrics* metrics, const RaftLoop* loop) {
-  metrics->Add([loop](Metrics* out) {
-    const RaftStatus status = loop->status();
-    CollectRaft(out, status);
-    CollectHealth(out, loop->HealthFromOutside(), status);
-    out->SetGauge("raftkv_feature_level", "What all members understand; lower while some are older",
-                  loop->feature_level());
-    out->SetGauge("raftkv_raft_is_learner", "1 while this node has no vote", loop->votes() ? 0 : 1);
-    SetQueueDepth(out, "raft", loop->queue_depth());
-  });
-  metrics->Add(FollowerMetrics(loop));
-  metrics->SetDiskCheck([loop] {
-    const Health health = loop->HealthFromOutside();
-    return health.hangs() || health.cause == HealthCause::kReadsSlow;
-  });
+void SetQueueDepth(Scrape* out, const std::string& queue, size_t depth) {
+  out->SetGauge("raftkv_queue_depth", "Items that wait in a queue", depth, {{"queue", queue}});
 }
 
-void AddMetrics(Metrics* metrics, const LeaseLoop* loop) {
-  metrics->Add([loop](Metrics* out) {
-    const LeaseStats stats = loop->stats();
-    out->SetGauge("raftkv_leases", "Leases whose deadlines this node keeps; 0 unless it leads",
-                  stats.leases);
-    out->SetGauge("raftkv_leases_overdue", "Leases past their deadline that have yet to be deleted",
-                  stats.overdue);
-    out->SetCounter("raftkv_lease_renewals_total", "Renewals that this node granted as the leader",
-                    stats.renewals);
-    out->SetCounter("raftkv_leases_expired_total", "Leases that this node ended as the leader",
-                    stats.expired);
-  });
+void AddMetrics(Scrape* out, const RaftLoop* loop, NodeId self) {
+  const RaftStatus status = loop->status();
+  CollectRaft(out, status);
+  CollectHealth(out, loop->HealthFromOutside(), status);
+  CollectSites(out, status, self);
+  out->SetGauge("raftkv_feature_level", "What all members understand; lower while some are older",
+                loop->feature_level());
+  out->SetGauge("raftkv_raft_is_learner", "1 while this node has no vote", loop->votes() ? 0 : 1);
+  SetQueueDepth(out, "raft", loop->queue_depth());
 }
 
-void AddMetrics(Metrics* metrics, const store::ApplyLoop* loop) {
-  metrics->Add([loop](Metrics* out) { SetQueueDepth(out, "apply", loop->queue_depth()); });
+void AddMetrics(Scrape* out, const LeaseLoop* loop) {
+  const LeaseStats stats = loop->stats();
+  out->SetGauge("raftkv_leases", "Leases whose deadlines this node keeps; 0 unless it leads",
+                stats.leases);
+  out->SetGauge("raftkv_leases_overdue", "Leases past their deadline that have yet to be deleted",
+                stats.overdue);
+  out->SetCounter("raftkv_lease_renewals_total", "Renewals that this node granted as the leader",
+                  stats.renewals);
+  out->SetCounter("raftkv_leases_expired_total", "Leases that this node ended as the leader",
+                  stats.expired);
 }
 
-void AddMetrics(Metrics* metrics, const wal::LogWriter* writer) {
-  metrics->Add([writer](Metrics* out) {
-    const wal::LogWriterStats log = writer->stats();
-    out->SetCounter("raftkv_log_syncs_total", "Syncs of the Raft log", log.syncs);
-    out->SetCounter("raftkv_log_entries_total", "Entries written", log.entries);
-    out->SetCounter("raftkv_log_bytes_total", "Bytes of entries written", log.bytes);
-    SetQueueDepth(out, "log_writer", writer->queue_depth());
-  });
+void AddMetrics(Scrape* out, const wal::LogWriter* writer) {
+  const wal::LogWriterStats log = writer->stats();
+  out->SetCounter("raftkv_log_syncs_total", "Syncs of the Raft log", log.syncs);
+  out->SetCounter("raftkv_log_entries_total", "Entries written", log.entries);
+  out->SetCounter("raftkv_log_bytes_total", "Bytes of entries written", log.bytes);
+  SetQueueDepth(out, "log_writer", writer->queue_depth());
 }
 
-void AddMetrics(Metrics* metrics, const std::string& queue, const WorkerPool* pool) {
-  metrics->Add([queue, pool](Metrics* out) { SetQueueDepth(out, queue, pool->queue_depth()); });
+void AddMetrics(Scrape* out, const ScanStats& stats) {
+  SetQueueDepth(out, "scanners", stats.paused + stats.waiting);
+  for (const auto& [state, scans] :
+       {std::pair("running", stats.running), std::pair("paused", stats.paused),
+        std::pair("waiting", stats.waiting)}) {
+    out->SetGauge("raftkv_scans", "Large reads under way", scans, {{"state", state}});
+  }
+  for (const auto& [state, bytes] :
+       {std::pair("gathered", stats.gathered_bytes), std::pair("unsent", stats.unsent_bytes)}) {
+    out->SetGauge("raftkv_scan_memory_bytes", "Memory for the answers of large reads", bytes,
+                  {{"state", state}});
+  }
+  out->SetCounter("raftkv_scan_slices_total", "Slices that large reads have run", stats.slices);
+  out->SetCounter("raftkv_scans_refused_total",
+                  "Large reads that were refused for load or for their size", stats.refused);
+  out->SetGauge("raftkv_scan_last_too_large_timestamp_seconds",
+                "When a read was last refused for its size; 0: never", stats.last_too_large_s);
+  out->SetGauge("raftkv_scan_spilled_bytes", "Temporary files that hold responses to large reads",
+                stats.spilled_bytes);
 }
 
-void AddMetrics(Metrics* metrics, const std::function<ScanStats()>& read_stats) {
-  metrics->Add([read_stats](Metrics* out) {
-    const ScanStats stats = read_stats();
-    SetQueueDepth(out, "scanners", stats.paused + stats.waiting);
-    for (const auto& [state, scans] :
-         {std::pair("running", stats.running), std::pair("paused", stats.paused),
-          std::pair("waiting", stats.waiting)}) {
-      out->SetGauge("raftkv_scans", "Large reads under way", scans, {{"state", state}});
-    }
-    for (const auto& [state, bytes] :
-         {std::pair("gathered", stats.gathered_bytes), std::pair("unsent", stats.unsent_bytes)}) {
-      out->SetGauge("raftkv_scan_memory_bytes", "Memory for the answers of large reads", bytes,
-                    {{"state", state}});
-    }
-    out->SetCounter("raftkv_scan_slices_total", "Slices that large reads have run", stats.slices);
-    out->SetCounter("raftkv_scans_refused_total",
-                    "Large reads that were refused for load or for their size", stats.refused);
-    out->SetGauge("raftkv_scan_last_too_large_timestamp_seconds",
-                  "When a read was last refused for its size; 0: never", stats.last_too_large_s);
-    out->SetGauge("raftkv_scan_spilled_bytes", "Temporary files that hold responses to large reads",
-                  stats.spilled_bytes);
-  });
+void AddMetrics(Scrape* out, const SnapshotSender* sender) {
+  const TransferStats sent = sender->stats();
+  out->SetCounter("raftkv_snapshots_sent_total", "Snapshots delivered to other members",
+                  sent.completed);
+  out->SetCounter("raftkv_snapshots_send_failed_total", "Snapshots that were not delivered",
+                  sent.failed);
+  out->SetCounter("raftkv_snapshot_sent_bytes_total", "Bytes of snapshots sent", sent.bytes);
+  out->SetCounter("raftkv_snapshot_send_seconds_total", "Time it took to deliver snapshots",
+                  sent.seconds);
 }
 
-void AddMetrics(Metrics* metrics, const SnapshotSender* sender) {
-  metrics->Add([sender](Metrics* out) {
-    const TransferStats sent = sender->stats();
-    out->SetCounter("raftkv_snapshots_sent_total", "Snapshots delivered to other members",
-                    sent.completed);
-    out->SetCounter("raftkv_snapshots_send_failed_total", "Snapshots that were not delivered",
-                    sent.failed);
-    out->SetCounter("raftkv_snapshot_sent_bytes_total", "Bytes of snapshots sent", sent.bytes);
-    out->SetCounter("raftkv_snapshot_send_seconds_total", "Time it took to deliver snapshots",
-                    sent.seconds);
-  });
+void AddMetrics(Scrape* out, const SnapshotReceiver* receiver) {
+  const TransferStats received = receiver->stats();
+  out->SetCounter("raftkv_snapshots_received_total", "Snapshots received whole and verified",
+                  received.completed);
+  out->SetCounter("raftkv_snapshots_receive_failed_total", "Snapshots refused on the way",
+                  received.failed);
+  out->SetCounter("raftkv_snapshot_received_bytes_total", "Bytes of snapshots received",
+                  received.bytes);
+  out->SetCounter("raftkv_snapshot_receive_seconds_total", "Time it took to receive snapshots",
+                  received.seconds);
 }
 
-void AddMetrics(Metrics* metrics, const SnapshotReceiver* receiver) {
-  metrics->Add([receiver](Metrics* out) {
-    const TransferStats received = receiver->stats();
-    out->SetCounter("raftkv_snapshots_received_total", "Snapshots received whole and verified",
-                    received.completed);
-    out->SetCounter("raftkv_snapshots_receive_failed_total", "Snapshots refused on the way",
-                    received.failed);
-    out->SetCounter("raftkv_snapshot_received_bytes_total", "Bytes of snapshots received",
-                    received.bytes);
-    out->SetCounter("raftkv_snapshot_receive_seconds_total", "Time it took to receive snapshots",
-                    received.seconds);
-  });
+void AddMetrics(Scrape* out, store::KvStore* state) {
+  Metric& keys =
+      out->Declare(Scrape::Type::Gauge, "raftkv_keys", "Live keys; absent until they are counted");
+  if (const std::optional<int64_t> total = state->key_total())
+    keys.Set(static_cast<double>(*total));
+  const store::AppliedRecord applied = state->applied();
+  out->SetGauge("raftkv_applied_index", "Index of the last entry applied",
+                applied.position.index.value());
+  out->SetGauge("raftkv_revision", "Current revision of the store", applied.revision);
+  out->SetGauge("raftkv_compact_revision", "Reads below this revision are refused",
+                applied.compact_revision);
+  const store::KeyWrites writes = state->key_writes();
+  out->SetCounter("raftkv_keys_put_total", "Puts that this member has applied", writes.puts);
+  out->SetCounter("raftkv_keys_deleted_total", "Keys that this member has deleted", writes.deletes);
+  out->SetGauge("raftkv_sessions", "Client sessions remembered", applied.sessions);
+  out->SetGauge("raftkv_sessions_max", "Client sessions remembered at most",
+                applied.session_limits.sessions_max);
+  out->SetGauge("raftkv_session_ttl_seconds", "How long an idle client session is remembered",
+                static_cast<double>(applied.session_limits.ttl_ms) / 1000);
+  out->SetGauge("raftkv_auth_enabled", "1 while authentication is on, else 0",
+                state->auth_stamp() == 0 ? 0 : 1);
+  out->SetGauge("raftkv_auth_revision", "Counts changes of users, roles and permissions",
+                state->auth()->revision());
+  out->SetGauge("raftkv_live_index_bytes", "Memory of the index of live keys and leases",
+                state->live_index_bytes());
+  out->SetCounter("raftkv_damaged_reads_total", "Reads that failed because stored data is damaged",
+                  state->damaged_reads());
+  double alarms[3] = {0, 0, 0};
+  for (const etcdserverpb::AlarmMember& alarm : state->Alarms()) {
+    if (alarm.alarm() >= 0 && alarm.alarm() < 3) ++alarms[alarm.alarm()];
+  }
+  for (const auto type : {etcdserverpb::NOSPACE, etcdserverpb::CORRUPT}) {
+    out->SetGauge("raftkv_alarms", "Alarms that are raised", alarms[type],
+                  {{"alarm", etcdserverpb::AlarmType_Name(type)}});
+  }
 }
 
-void AddMetrics(Metrics* metrics, store::KvStore* state) {
-  metrics->AddFamilies([state] {
-    prometheus::MetricFamily family{.name = "raftkv_keys",
-                                    .help = "Live keys; absent until they are counted",
-                                    .type = prometheus::MetricType::Gauge,
-                                    .metric = {}};
-    if (const std::optional<int64_t> keys = state->key_total()) {
-      family.metric.emplace_back().gauge.value = static_cast<double>(*keys);
-    }
-    return std::vector{family};
-  });
-  metrics->AddFromDisk([state](Metrics* out) {
+Metrics::Source DatabaseMetrics(store::Engine* engine, store::KvStore* state) {
+  return [engine, state, compacted_max = std::map<std::string, double>()](Scrape* out) mutable {
     const auto durable = state->DurableApplied();
     out->SetGauge("raftkv_durable_applied_index",
                   "Index up to which a crash now would need no replay",
                   durable.ok() ? durable->position.index.value() : 0);
-  });
-  metrics->Add([state](Metrics* out) {
-    const store::AppliedRecord applied = state->applied();
-    out->SetGauge("raftkv_applied_index", "Index of the last entry applied",
-                  applied.position.index.value());
-    out->SetGauge("raftkv_revision", "Current revision of the store", applied.revision);
-    out->SetGauge("raftkv_compact_revision", "Reads below this revision are refused",
-                  applied.compact_revision);
-    const store::KeyWrites writes = state->key_writes();
-    out->SetCounter("raftkv_keys_put_total", "Puts that this member has applied", writes.puts);
-    out->SetCounter("raftkv_keys_deleted_total", "Keys that this member has deleted",
-                    writes.deletes);
-    out->SetGauge("raftkv_sessions", "Client sessions remembered", applied.sessions);
-    out->SetGauge("raftkv_sessions_max", "Client sessions remembered at most",
-                  applied.session_limits.sessions_max);
-    out->SetGauge("raftkv_session_ttl_seconds", "How long an idle client session is remembered",
-                  static_cast<double>(applied.session_limits.ttl_ms) / 1000);
-    out->SetGauge("raftkv_auth_enabled", "1 while authentication is on, else 0",
-                  state->auth_stamp() == 0 ? 0 : 1);
-    out->SetGauge("raftkv_auth_revision", "Counts changes of users, roles and permissions",
-                  state->auth()->revision());
-    out->SetGauge("raftkv_live_index_bytes", "Memory of the index of live keys and leases",
-                  state->live_index_bytes());
-    out->SetCounter("raftkv_damaged_reads_total",
-                    "Reads that failed because stored data is damaged", state->damaged_reads());
-    double alarms[3] = {0, 0, 0};
-    for (const etcdserverpb::AlarmMember& alarm : state->Alarms()) {
-      if (alarm.alarm() >= 0 && alarm.alarm() < 3) ++alarms[alarm.alarm()];
-    }
-    for (const auto type : {etcdserverpb::NOSPACE, etcdserverpb::CORRUPT}) {
-      out->SetGauge("raftkv_alarms", "Alarms that are raised", alarms[type],
-                    {{"alarm", etcdserverpb::AlarmType_Name(type)}});
-    }
-  });
-}
-
-void AddMetrics(Metrics* metrics, store::Engine* engine) {
-  metrics->AddFromDisk([engine](Metrics* out) {
     const store::FamilyHandle kv = engine->kv();  // held, because a snapshot may replace it
     for (auto* family : {engine->raft_meta(), engine->raft_log(), kv.get()}) {
       const auto size = [&](const std::string& what, const std::string& property) {
@@ -317,7 +296,10 @@ void AddMetrics(Metrics* metrics, store::Engine* engine) {
       const std::string help =
           "Bytes of tables and blob files written to disk since the start, by cause";
       out->SetCounter(written, help, flushed, {{"family", family->GetName()}, {"cause", "flush"}});
-      out->SetCounter(written, help, compacted,
+      // It is the difference of two rounded figures, so a flush can lower it a little.
+      double& highest = compacted_max[family->GetName()];
+      highest = std::max(highest, compacted);
+      out->SetCounter(written, help, highest,
                       {{"family", family->GetName()}, {"cause", "compaction"}});
       out->SetCounter("raftkv_rocksdb_last_level_bytes_total",
                       "Bytes of tables that compactions have written to the last level", last_level,
@@ -326,160 +308,130 @@ void AddMetrics(Metrics* metrics, store::Engine* engine) {
     out->SetGauge("raftkv_rocksdb_block_cache_bytes", "Block cache in use",
                   engine->IntProperty(engine->kv().get(), "rocksdb.block-cache-usage"));
     out->SetGauge("raftkv_disk_bytes", "SST, blob and WAL files on disk", engine->DiskBytes());
-  });
+  };
 }
 
-void AddMetrics(Metrics* metrics, store::Engine* engine, const SpaceWatch* space) {
-  metrics->Add([space](Metrics* out) {
-    out->SetGauge("raftkv_free_space_bytes", "Free space of the data directory's file system",
-                  space->free_bytes());
-  });
-  metrics->AddFromDisk([engine, space](Metrics* out) {
-    const store::StateSize size = store::MeasureState(engine);
-    out->SetGauge("raftkv_db_size_bytes", "Size of the applied state, without the Raft log",
-                  size.Bytes());
-    out->SetGauge("raftkv_db_size_in_use_bytes",
-                  "What a defragmentation would leave of it, estimated", size.BytesInUse());
-    out->SetGauge("raftkv_db_quota_bytes", "The size at which this member would raise NOSPACE",
-                  space->SizeLimit(size.Bytes()));
-  });
+void AddSizeMetrics(Scrape* out, store::Engine* engine, const SpaceWatch* space) {
+  const store::StateSize size = store::MeasureState(engine);
+  out->SetGauge("raftkv_db_size_bytes", "Size of the applied state, without the Raft log",
+                size.Bytes());
+  out->SetGauge("raftkv_db_size_in_use_bytes",
+                "What a defragmentation would leave of it, estimated", size.BytesInUse());
+  out->SetGauge("raftkv_db_quota_bytes", "The size at which this member would raise NOSPACE",
+                space->SizeLimit(size.Bytes()));
 }
 
-void AddMetrics(Metrics* metrics, const Upkeep* upkeep) {
-  metrics->Add([upkeep](Metrics* out) {
-    const UpkeepStats stats = upkeep->stats();
-    out->SetCounter("raftkv_kv_flushes_total", "Planned flushes of the applied state",
-                    stats.flushes);
-    out->SetCounter("raftkv_log_flushes_total", "Planned flushes of the log, which free the WAL",
-                    stats.log_flushes);
-    out->SetCounter("raftkv_kv_flush_seconds_total", "Time maintenance spent in planned flushes",
-                    stats.flush_seconds);
-  });
+void AddMetrics(Scrape* out, const MemberJobs* jobs) {
+  out->SetGauge("raftkv_free_space_bytes", "Free space of the data directory's file system",
+                jobs->space().free_bytes());
+  out->SetCounter("raftkv_replica_checks_total",
+                  "Comparisons of the members' data that were started",
+                  jobs->replica_check().started());
+  const UpkeepStats stats = jobs->upkeep().stats();
+  out->SetCounter("raftkv_kv_flushes_total", "Planned flushes of the applied state", stats.flushes);
+  out->SetCounter("raftkv_log_flushes_total", "Planned flushes of the log, which free the WAL",
+                  stats.log_flushes);
+  out->SetCounter("raftkv_kv_flush_seconds_total", "Time maintenance spent in planned flushes",
+                  stats.flush_seconds);
 }
 
-void AddMetrics(Metrics* metrics, const ContinuousBackup* backup, const BackupOptions& options) {
-  metrics->Add([backup, lag_ms = options.lag_ms, check_ms = options.check_every_ms](Metrics* out) {
-    const BackupStats stats = backup->stats();
-    out->SetGauge("raftkv_backup_age_seconds",
-                  "Age of the newest moment that can be restored; without one, of this process",
-                  stats.age_seconds);
-    out->SetGauge("raftkv_backup_restorable_timestamp_seconds",
-                  "The newest moment that can be restored; 0 if none is known",
-                  static_cast<double>(stats.restorable_ms) / 1000);
-    out->SetGauge("raftkv_backup_lag_limit_seconds", "How far the backup may be behind",
-                  static_cast<double>(lag_ms) / 1000);
-    out->SetGauge("raftkv_backup_read_back_timestamp_seconds",
-                  "When all that the newest moment needs was last read back; 0 if it was not",
-                  static_cast<double>(stats.read_back_ms) / 1000);
-    out->SetGauge("raftkv_backup_read_back_limit_seconds", "After how long that is overdue",
-                  2 * static_cast<double>(check_ms) / 1000 + 3600);
-    const auto problems = std::ranges::count(stats.troubles, true, &BackupTrouble::is_problem);
-    out->SetGauge("raftkv_backup_problems", "Problems with the backup that this member has now",
-                  static_cast<double>(problems + (stats.error.empty() ? 0 : 1)));
-    out->SetGauge("raftkv_backup_warnings", "Its lesser troubles with the backup",
-                  static_cast<double>(std::ssize(stats.troubles) - problems));
-    out->SetGauge("raftkv_backup_foreign_series",
-                  "On the leader: series with this cluster's id or addresses, but another history",
-                  static_cast<double>(stats.foreign.size()));
-    out->SetGauge("raftkv_backup_foreign_writers",
-                  "On the leader: those of these series that a copy of this cluster has written",
-                  static_cast<double>(
-                      std::ranges::count_if(stats.foreign, &backup::ForeignSeries::is_of_copy)));
-    out->SetCounter("raftkv_backup_failures_total", "Tries of this member to back up that failed",
-                    stats.failures);
-    out->SetCounter("raftkv_backup_full_copies_total", "Full copies that this member has written",
-                    stats.copies);
-    out->SetCounter("raftkv_backup_written_bytes_total",
-                    "Bytes of full copies and changes that this member has written", stats.bytes);
-  });
+void AddMetrics(Scrape* out, const ContinuousBackup* backup, const BackupOptions& options) {
+  const BackupStats stats = backup->stats();
+  out->SetGauge("raftkv_backup_age_seconds",
+                "Age of the newest moment that can be restored; without one, of this process",
+                stats.age_seconds);
+  out->SetGauge("raftkv_backup_restorable_timestamp_seconds",
+                "The newest moment that can be restored; 0 if none is known",
+                static_cast<double>(stats.restorable_ms) / 1000);
+  out->SetGauge("raftkv_backup_lag_limit_seconds", "How far the backup may be behind",
+                static_cast<double>(options.lag_ms) / 1000);
+  out->SetGauge("raftkv_backup_read_back_timestamp_seconds",
+                "When all that the newest moment needs was last read back; 0 if it was not",
+                static_cast<double>(stats.read_back_ms) / 1000);
+  out->SetGauge("raftkv_backup_read_back_limit_seconds", "After how long that is overdue",
+                2 * static_cast<double>(options.check_every_ms) / 1000 + 3600);
+  const auto problems = std::ranges::count(stats.troubles, true, &BackupTrouble::is_problem);
+  out->SetGauge("raftkv_backup_problems", "Problems with the backup that this member has now",
+                static_cast<double>(problems + (stats.error.empty() ? 0 : 1)));
+  out->SetGauge("raftkv_backup_warnings", "Its lesser troubles with the backup",
+                static_cast<double>(std::ssize(stats.troubles) - problems));
+  out->SetGauge("raftkv_backup_foreign_series",
+                "On the leader: series with this cluster's id or addresses, but another history",
+                static_cast<double>(stats.foreign.size()));
+  out->SetGauge("raftkv_backup_foreign_writers",
+                "On the leader: those of these series that a copy of this cluster has written",
+                static_cast<double>(
+                    std::ranges::count_if(stats.foreign, &backup::ForeignSeries::is_of_copy)));
+  out->SetCounter("raftkv_backup_failures_total", "Tries of this member to back up that failed",
+                  stats.failures);
+  out->SetCounter("raftkv_backup_full_copies_total", "Full copies that this member has written",
+                  stats.copies);
+  out->SetCounter("raftkv_backup_written_bytes_total",
+                  "Bytes of full copies and changes that this member has written", stats.bytes);
 }
 
-void AddMetrics(Metrics* metrics, const ReplicaCheck* check) {
-  metrics->Add([check](Metrics* out) {
-    out->SetCounter("raftkv_replica_checks_total",
-                    "Comparisons of the members' data that were started", check->started());
-  });
+void AddMetrics(Scrape* out, const WatchStats& stats) {
+  out->SetGauge("raftkv_watch_streams", "Streams on which clients watch", stats.streams);
+  out->SetGauge("raftkv_watches", "Watches on these streams", stats.watches);
+  out->SetGauge("raftkv_watches_behind", "Watches that still have to get past events",
+                stats.behind);
+  out->SetGauge("raftkv_watch_waiting_bytes", "Size of the events that wait to be sent",
+                stats.event_bytes);
+  out->SetCounter("raftkv_watches_refused_total",
+                  "Watches and their streams that were refused at a limit", stats.refused);
+  out->SetCounter("raftkv_watch_events_total", "Events sent to watches", stats.events);
 }
 
-void AddMetrics(Metrics* metrics, const std::function<WatchStats()>& read_stats) {
-  metrics->Add([read_stats](Metrics* out) {
-    const WatchStats stats = read_stats();
-    out->SetGauge("raftkv_watch_streams", "Streams on which clients watch", stats.streams);
-    out->SetGauge("raftkv_watches", "Watches on these streams", stats.watches);
-    out->SetGauge("raftkv_watches_behind", "Watches that still have to get past events",
-                  stats.behind);
-    out->SetGauge("raftkv_watch_waiting_bytes", "Size of the events that wait to be sent",
-                  stats.event_bytes);
-    out->SetCounter("raftkv_watches_refused_total",
-                    "Watches and their streams that were refused at a limit", stats.refused);
-    out->SetCounter("raftkv_watch_events_total", "Events sent to watches", stats.events);
-  });
+void AddMetrics(Scrape* out, const MemoryBudget* memory) {
+  out->SetGauge("raftkv_memory_limit_bytes", "The memory limit that the node keeps to",
+                memory->limit_bytes());
+  out->SetGauge("raftkv_memory_pool_bytes",
+                "What scans, writes and connections may take of that limit", memory->pool_bytes());
+  out->SetGauge("raftkv_memory_long_keys_bytes", "What stored keys of 8 KiB or more count as",
+                memory->used(MemoryBudget::kLongKeys));
+  for (const auto& [use, name] :
+       {std::pair(MemoryBudget::kScans, "scans"), std::pair(MemoryBudget::kWrites, "writes"),
+        std::pair(MemoryBudget::kConnections, "connections"),
+        std::pair(MemoryBudget::kRequests, "requests")}) {
+    out->SetGauge("raftkv_memory_pool_used_bytes", "What they take of it", memory->used(use),
+                  {{"by", name}});
+  }
+  for (const auto& [use, name] :
+       {std::pair(MemoryBudget::kClients, "clients"), std::pair(MemoryBudget::kLeases, "leases"),
+        std::pair(MemoryBudget::kUsers, "users"), std::pair(MemoryBudget::kTokens, "tokens")}) {
+    out->SetGauge("raftkv_memory_lasting_bytes", "What clients keep in memory, beside the pool",
+                  memory->used(use), {{"by", name}});
+  }
+  for (const auto& [use, name] :
+       {std::pair(MemoryBudget::kWrites, "writes"), std::pair(MemoryBudget::kRequests, "requests"),
+        std::pair(MemoryBudget::kConnections, "connections"),
+        std::pair(MemoryBudget::kClients, "clients"), std::pair(MemoryBudget::kLeases, "leases"),
+        std::pair(MemoryBudget::kUsers, "users")}) {
+    out->SetCounter("raftkv_memory_refusals_total", "How often the memory limit had no room",
+                    memory->refusals().count(MemoryBudget::LimitOf(use)), {{"by", name}});
+  }
 }
 
-void AddMetrics(Metrics* metrics, const MemoryBudget* memory) {
-  metrics->Add([memory](Metrics* out) {
-    out->SetGauge("raftkv_memory_limit_bytes", "The memory limit that the node keeps to",
-                  memory->limit_bytes());
-    out->SetGauge("raftkv_memory_pool_bytes",
-                  "What scans, writes and connections may take of that limit",
-                  memory->pool_bytes());
-    out->SetGauge("raftkv_memory_long_keys_bytes", "What stored keys of 8 KiB or more count as",
-                  memory->used(MemoryBudget::kLongKeys));
-    for (const auto& [use, name] :
-         {std::pair(MemoryBudget::kScans, "scans"), std::pair(MemoryBudget::kWrites, "writes"),
-          std::pair(MemoryBudget::kConnections, "connections"),
-          std::pair(MemoryBudget::kRequests, "requests")}) {
-      out->SetGauge("raftkv_memory_pool_used_bytes", "What they take of it", memory->used(use),
-                    {{"by", name}});
-    }
-    for (const auto& [use, name] :
-         {std::pair(MemoryBudget::kClients, "clients"), std::pair(MemoryBudget::kLeases, "leases"),
-          std::pair(MemoryBudget::kUsers, "users"), std::pair(MemoryBudget::kTokens, "tokens")}) {
-      out->SetGauge("raftkv_memory_lasting_bytes", "What clients keep in memory, beside the pool",
-                    memory->used(use), {{"by", name}});
-    }
-    for (const auto& [use, name] :
-         {std::pair(MemoryBudget::kWrites, "writes"),
-          std::pair(MemoryBudget::kRequests, "requests"),
-          std::pair(MemoryBudget::kConnections, "connections"),
-          std::pair(MemoryBudget::kClients, "clients"), std::pair(MemoryBudget::kLeases, "leases"),
-          std::pair(MemoryBudget::kUsers, "users")}) {
-      out->SetCounter("raftkv_memory_refusals_total", "How often the memory limit had no room",
-                      memory->refusals().count(MemoryBudget::LimitOf(use)), {{"by", name}});
-    }
-  });
+void AddMetrics(Scrape* out, const Logins* logins, const AuditLog* audit) {
+  out->SetCounter("raftkv_password_checks_total",
+                  "Passwords checked with bcrypt, which costs CPU time", logins->comparisons());
+  if (audit == nullptr) return;
+  out->SetCounter("raftkv_audit_lines_dropped_total",
+                  "Lines of the audit log that were dropped because the disk was too slow",
+                  audit->dropped());
 }
 
-void AddMetrics(Metrics* metrics, const Logins* logins) {
-  metrics->Add([logins](Metrics* out) {
-    out->SetCounter("raftkv_password_checks_total",
-                    "Passwords checked with bcrypt, which costs CPU time", logins->comparisons());
-  });
+void AddMetrics(Scrape* out, const std::string& from, const ConnectionLimit* limit) {
+  out->SetCounter("raftkv_connections_refused_total",
+                  "Connections closed at once, because too many files and connections were open",
+                  limit->refused(), {{"from", from}});
 }
 
-void AddMetrics(Metrics* metrics, const AuditLog* audit) {
-  metrics->Add([audit](Metrics* out) {
-    out->SetCounter("raftkv_audit_lines_dropped_total",
-                    "Lines of the audit log that were dropped because the disk was too slow",
-                    audit->dropped());
-  });
-}
-
-void AddMetrics(Metrics* metrics, const std::string& from, const ConnectionLimit* limit) {
-  metrics->Add([from, limit](Metrics* out) {
-    out->SetCounter("raftkv_connections_refused_total",
-                    "Connections closed at once, because too many files and connections were open",
-                    limit->refused(), {{"from", from}});
-  });
-}
-
-void AddMetrics(Metrics* metrics, const std::string& port, const tls::CertificateFiles* files) {
-  metrics->Add([port, files](Metrics* out) {
-    if (files == nullptr || files->current()->identity_pem.empty()) return;
-    out->SetGauge("raftkv_" + port + "_certificate_expiry_seconds",
-                  "When the certificate of this port expires, since 1970",
-                  UnixSeconds(files->current()->expiry));
-  });
+void AddMetrics(Scrape* out, const std::string& port, const tls::CertificateFiles* files) {
+  if (files == nullptr || files->current()->identity_pem.empty()) return;
+  out->SetGauge("raftkv_" + port + "_certificate_expiry_seconds",
+                "When the certificate of this port expires, since 1970",
+                UnixSeconds(files->current()->expiry));
 }
 
 prometheus::Histogram* UpkeepDurations(Metrics* metrics, UpkeepTask task) {
@@ -487,12 +439,6 @@ prometheus::Histogram* UpkeepDurations(Metrics* metrics, UpkeepTask task) {
       "raftkv_maintenance_duration_seconds",
       "Time of one piece of upkeep; of a cut, how long the log writer was held up",
       {{"task", TaskName(task)}});
-}
-
-void SetReplayMetrics(Metrics* out, uint64_t entries, double seconds) {
-  out->SetGauge("raftkv_replayed_entries", "Log entries applied again at this start", entries);
-  out->SetGauge("raftkv_replay_seconds", "Time from opening the store to having applied them",
-                seconds);
 }
 
 }  // namespace raftkv::server

@@ -2,55 +2,25 @@
 
 #include <fmt/core.h>
 
-#include <chrono>
-#include <cmath>
 #include <utility>
-#include <vector>
 
 namespace raftkv::server {
-namespace {
 
-// The label and the form of the id are etcd's.
-prometheus::ClientMetric& AddPeerSeries(NodeId peer, prometheus::MetricFamily* family,
-                                        const char* label = "To") {
-  prometheus::ClientMetric& series = family->metric.emplace_back();
-  series.label = {{label, fmt::format("{:x}", peer.value())}};
-  return series;
-}
-
-prometheus::ClientMetric::Histogram RoundTripsOf(const LinkStats& link) {
-  prometheus::ClientMetric::Histogram histogram;
-  double bound = std::chrono::duration<double>(LinkStats::kFirstBucket).count();
-  for (const uint64_t count : link.round_trips) {
-    histogram.sample_count += count;
-    histogram.bucket.push_back({histogram.sample_count, bound});
-    bound *= 2;
+// The labels and the form of the ids are etcd's.
+void AddMetrics(Scrape* out, const Transport* transport) {
+  using enum Scrape::Type;
+  Metric& round_trips = out->Declare(Histogram, "raftkv_peer_round_trip_seconds",
+                                     "Time until another member has answered a ping");
+  Metric& failures = out->Declare(Counter, "raftkv_peer_send_failures_total",
+                                  "Messages that could not be sent to another member");
+  Metric& sent = out->Declare(Counter, "raftkv_peer_sent_bytes_total",
+                              "Bytes of Raft's messages to another member");
+  for (const auto& [peer, link] : transport->StatsOfMembers()) {
+    const prometheus::Labels to{{"To", fmt::format("{:x}", peer.value())}};
+    round_trips.SetDurations(LinkStats::kFirstBucket, link.round_trips, link.round_trip_sum, to);
+    failures.Set(static_cast<double>(link.send_failures), to);
+    sent.Set(static_cast<double>(link.sent_bytes), to);
   }
-  histogram.bucket.back().upper_bound = INFINITY;
-  histogram.sample_sum = std::chrono::duration<double>(link.round_trip_sum).count();
-  return histogram;
-}
-
-}  // namespace
-
-void AddMetrics(Metrics* metrics, const Transport* transport) {
-  metrics->AddFamilies([transport] {
-    prometheus::MetricFamily round_trips{"raftkv_peer_round_trip_seconds",
-                                         "Time until another member has answered a ping",
-                                         prometheus::MetricType::Histogram};
-    prometheus::MetricFamily failures{"raftkv_peer_send_failures_total",
-                                      "Messages that could not be sent to another member",
-                                      prometheus::MetricType::Counter};
-    prometheus::MetricFamily sent{"raftkv_peer_sent_bytes_total",
-                                  "Bytes of Raft's messages to another member",
-                                  prometheus::MetricType::Counter};
-    for (const auto& [peer, link] : transport->StatsOfMembers()) {
-      AddPeerSeries(peer, &round_trips).histogram = RoundTripsOf(link);
-      AddPeerSeries(peer, &failures).counter.value = static_cast<double>(link.send_failures);
-      AddPeerSeries(peer, &sent).counter.value = static_cast<double>(link.sent_bytes);
-    }
-    return std::vector{round_trips, failures, sent};
-  });
 }
 
 void BytesFromPeers::Add(NodeId from, size_t bytes) {
@@ -69,15 +39,12 @@ void BytesFromPeers::Forget(std::set<NodeId> removed) {
   std::erase_if(bytes_, [this](const auto& series) { return removed_.contains(series.first); });
 }
 
-std::vector<prometheus::MetricFamily> BytesFromPeers::Collect() {
-  prometheus::MetricFamily received{"raftkv_peer_received_bytes_total",
-                                    "Bytes of Raft's messages from another member",
-                                    prometheus::MetricType::Counter};
+void BytesFromPeers::Collect(Scrape* out) {
+  Metric& received = out->Declare(Scrape::Type::Counter, "raftkv_peer_received_bytes_total",
+                                  "Bytes of Raft's messages from another member");
   const std::lock_guard lock(mutex_);
-  for (const auto& [from, bytes] : bytes_) {
-    AddPeerSeries(from, &received, "From").counter.value = static_cast<double>(bytes);
-  }
-  return {received};
+  for (const auto& [from, bytes] : bytes_)
+    received.Set(static_cast<double>(bytes), {{"From", fmt::format("{:x}", from.value())}});
 }
 
 }  // namespace raftkv::server

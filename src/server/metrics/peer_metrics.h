@@ -4,14 +4,13 @@
 #include <map>
 #include <mutex>
 #include <set>
-#include <vector>
 
-#include "server/metrics/metrics.h"
+#include "server/metrics/scrape.h"
 #include "server/peer/transport.h"
 
 namespace raftkv::server {
 
-void AddMetrics(Metrics* metrics, const Transport* transport);
+void AddMetrics(Scrape* out, const Transport* transport);
 
 // Counts the bytes of Raft's messages from each member. Thread-safe.
 class BytesFromPeers {
@@ -19,7 +18,7 @@ class BytesFromPeers {
   void Add(NodeId from, size_t bytes);
   // Drops the series of all members that were removed, for good.
   void Forget(std::set<NodeId> removed);
-  std::vector<prometheus::MetricFamily> Collect();
+  void Collect(Scrape* out);
 
  private:
   std::mutex mutex_;

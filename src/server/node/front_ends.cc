@@ -38,30 +38,33 @@ FrontEnds::FrontEnds(const ServerOptions& options, const DescriptorShares& descr
       metrics_(metrics),
       peer_connections_("peer", descriptors.peers_end),
       client_connections_("client", descriptors.clients_end, member->memory(),
-                          api->recorder().room()) {
-  AddMetrics(metrics, "client", &client_connections_);
-  AddMetrics(metrics, "peer", &peer_connections_);
-  metrics->Add([admission = &api->admission(), room = api->recorder().room()](Metrics* out) {
-    out->SetCounter("raftkv_connections_at_limit_total",
-                    "New connections of clients that found no free room", room->at_limit());
-    out->SetCounter("raftkv_rate_limit_delayed_total", "Calls that waited for their client's limit",
-                    admission->delayed_calls());
-    out->SetCounter("raftkv_rate_limit_refused_total", "Calls that their client's limit refused",
-                    admission->refusals().count(Limit::kRate));
-  });
-  metrics->AddFamilies(std::bind_front(&RefusalLog::Collect, &api->refusal_log()));
-  metrics->AddFamilies(std::bind_front(&BytesFromPeers::Collect, &bytes_from_peers_));
-  const std::string version = EtcdVersion(options.etcd_version);
-  metrics->SetGauge("etcd_server_version", "1, with the version of etcd's API", 1,
-                    {{"server_version", version}});
-  metrics->SetGauge("etcd_cluster_version", "1, with the first two numbers of that version", 1,
-                    {{"cluster_version", version.substr(0, version.rfind('.'))}});
-  metrics->SetGauge("etcd_server_id", "1, with this member's id", 1,
-                    {{"server_id", fmt::format("{:x}", identity_.id.value())}});
+                          api->recorder().room()) {}
+
+void FrontEnds::Measure(Scrape* out) {
+  AddMetrics(out, "client", &client_connections_);
+  AddMetrics(out, "peer", &peer_connections_);
+  out->SetCounter("raftkv_connections_at_limit_total",
+                  "New connections of clients that found no free room",
+                  client_connections_.room().at_limit());
+  out->SetCounter("raftkv_rate_limit_delayed_total", "Calls that waited for their client's limit",
+                  api_->admission().delayed_calls());
+  out->SetCounter("raftkv_rate_limit_refused_total", "Calls that their client's limit refused",
+                  api_->admission().refusals().count(Limit::kRate));
+  api_->calls().Collect(out);
+  api_->refusal_log().Collect(out);
+  bytes_from_peers_.Collect(out);
+  const std::string version = EtcdVersion(options_.etcd_version);
+  out->SetGauge("etcd_server_version", "1, with the version of etcd's API", 1,
+                {{"server_version", version}});
+  out->SetGauge("etcd_cluster_version", "1, with the first two numbers of that version", 1,
+                {{"cluster_version", version.substr(0, version.rfind('.'))}});
+  out->SetGauge("etcd_server_id", "1, with this member's id", 1,
+                {{"server_id", fmt::format("{:x}", identity_.id.value())}});
 }
 
 Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* event_loop,
                         const std::vector<rpc::EventLoop*>& client_loops, OnNotes on_notes) {
+  metrics_->Add(std::bind_front(&FrontEnds::Measure, this));
   PeerHandlers handlers = HandlersForPeers(std::move(on_notes));
   handlers.caller_rules = certificates.caller_rules;
   handlers.caller_rules.on_other_history = [this] { recovery_->supervisor().OnRefusal(); };
@@ -81,7 +84,7 @@ Status FrontEnds::Start(const NodeCertificates& certificates, rpc::EventLoop* ev
                                     client_loops, &client_connections_,
                                     std::bind_front(&HttpServer::Take, http_api_->server()),
                                     http_api_->server()->TakeHttp2()));
-  metrics_->Add([clients = client_api_.get()](Metrics* out) {
+  metrics_->Add([clients = client_api_.get()](Scrape* out) {
     out->SetCounter("raftkv_grpc_received_bytes_total", "Bytes of gRPC messages from clients",
                     clients->Bytes(&rpc::Traffic::received));
     out->SetCounter("raftkv_grpc_sent_bytes_total", "Bytes of gRPC messages to clients",

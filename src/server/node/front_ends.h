@@ -53,6 +53,7 @@ class FrontEnds {
   void StopServingMembers();
 
  private:
+  void Measure(Scrape* out);
   PeerHandlers HandlersForPeers(OnNotes on_notes);
   void Heal(const peer::v1::HealRequest& request, const std::function<void(Status)>& done);
   void AnswerMembers(const PeerHandlers::MembersDone& done);

@@ -27,23 +27,24 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       executor_(&member->background(), &member->readers()),
       jobs_(options, &view_, &executor_, SetupForJobs(backup_place, rollbacks, metrics)) {
   if (ContinuousBackup* const continuous = jobs_.continuous_backup()) {
-    AddMetrics(metrics, continuous, options.backup);
     api->cluster().SetAskForCopy([continuous](const raftkvpb::BackUpRequest& request) {
       return request.takes_over() ? continuous->AskToTakeOver(request.id())
                                   : continuous->AskForCopy(request.id());
     });
   }
   api->cluster().SetFinalize([this] { return jobs_.record().Finalize(); });
-  metrics->Add([this](Metrics* out) {
+  metrics->Add([this](Scrape* out) {
     out->SetGauge("raftkv_upgrade_held", "1 while this member waits for raftkvctl upgrade finalize",
                   jobs_.record().holds_upgrade() ? 1 : 0);
     out->SetGauge("raftkv_supported_feature_level", "The feature level of this member's version",
                   store::kFeatureLevel);
+    AddMetrics(out, &api_->quotas(), member_->state());
+    AddMetrics(out, &jobs_);
+    if (jobs_.continuous_backup() != nullptr)
+      AddMetrics(out, jobs_.continuous_backup(), options_.backup);
   });
-  AddMetrics(metrics, &api->quotas(), member->state());
-  AddMetrics(metrics, &jobs_.upkeep());
-  AddMetrics(metrics, &jobs_.replica_check());
-  AddMetrics(metrics, member->engine(), &jobs_.space());
+  metrics->AddFromDisk(
+      [this](Scrape* out) { AddSizeMetrics(out, member_->engine(), &jobs_.space()); });
 }
 
 MemberJobs::Setup Housekeeping::SetupForJobs(backup::Place* backup_place,

@@ -12,7 +12,6 @@
 #include "common/random_id.h"
 #include "server/metrics/part_metrics.h"
 #include "server/metrics/peer_metrics.h"
-#include "server/metrics/site_metrics.h"
 #include "server/snapshot/snapshot_store.h"
 
 namespace raftkv::server {
@@ -126,24 +125,27 @@ Member::Member(const ServerOptions& options, const MemberIdentity& identity, Mem
           std::bind_front(&Transport::AddressOf, &transport_),
           std::bind_front(&RaftLoop::OnSnapshotSent, &raft_loop_)) {
   raft_loop_.SetLogWriter(&log_writer_);
-  SetReplayMetrics(metrics, replay_to_ - replay_from_, 0);
-  metrics_->Add([this](Metrics* out) {
-    out->SetCounter("raftkv_slow_applies_total",
-                    "Batches that took longer than --warning-apply-duration", slow_applies_.load());
-  });
-  AddMetrics(metrics, &raft_loop_);
-  AddSiteMetrics(metrics, &raft_loop_, identity.id);
-  AddMetrics(metrics, &lease_loop_);
-  AddMetrics(metrics, state());
-  AddMetrics(metrics, engine());
-  AddMetrics(metrics, &log_writer_);
-  AddMetrics(metrics, &apply_loop_);
-  AddMetrics(metrics, "readers", &readers_);
-  AddMetrics(metrics, "ranges", &range_readers_);
   lanes_.SpillTo(&spill_);
-  AddMetrics(metrics, [this] { return lanes_.stats(); });
-  AddMetrics(metrics, &snapshot_sender_);
-  AddMetrics(metrics, &transport_);
+}
+
+void Member::Measure(Scrape* out) {
+  out->SetGauge("raftkv_replayed_entries", "Log entries applied again at this start",
+                replay_to_ - replay_from_);
+  out->SetGauge("raftkv_replay_seconds", "Time from opening the store to having applied them",
+                replay_seconds_);
+  out->SetCounter("raftkv_slow_applies_total",
+                  "Batches that took longer than --warning-apply-duration", slow_applies_.load());
+  AddMetrics(out, &raft_loop_, identity_.id);
+  AddMetrics(out, &lease_loop_);
+  AddMetrics(out, state());
+  AddMetrics(out, &log_writer_);
+  AddMetrics(out, lanes_.stats());
+  AddMetrics(out, &snapshot_sender_);
+  AddMetrics(out, snapshot_receiver_.get());
+  AddMetrics(out, &transport_);
+  SetQueueDepth(out, "apply", apply_loop_.queue_depth());
+  SetQueueDepth(out, "readers", readers_.queue_depth());
+  SetQueueDepth(out, "ranges", range_readers_.queue_depth());
 }
 
 RaftLoopHooks Member::HooksForRaft() {
@@ -185,7 +187,12 @@ Status Member::Start() {
       SnapshotReceiver::Start(identity_.data_dir + "/" + kIncomingSnapshotFolder,
                               StoreChunkSink(engine()),
                               std::bind_front(&Member::OnSnapshotReceived, this)));
-  AddMetrics(metrics_, snapshot_receiver_.get());
+  metrics_->Add(std::bind_front(&Member::Measure, this));
+  metrics_->AddFromDisk(DatabaseMetrics(engine(), state()));
+  metrics_->SetDiskCheck([this] {
+    const Health health = raft_loop_.HealthFromOutside();
+    return health.hangs() || health.cause == HealthCause::kReadsSlow;
+  });
   return Status::Ok();
 }
 
@@ -222,12 +229,12 @@ void Member::OnApplied(Index applied, uint64_t microseconds) {
   if (std::chrono::microseconds(microseconds) > options_.slow.apply) ++slow_applies_;
   raft_loop_.OnApplied(applied);
   listener_->OnApplied();
-  if (replay_to_ > replay_from_ && applied >= replay_to_) {
+  if (is_replaying_ && applied >= replay_to_) {
     const double seconds =
         std::chrono::duration<double>(RaftLoop::Clock::now() - replay_start_).count();
     LogInfo("replayed entries={} seconds={:.3f}", replay_to_ - replay_from_, seconds);
-    SetReplayMetrics(metrics_, replay_to_ - replay_from_, seconds);
-    replay_from_ = replay_to_;
+    replay_seconds_ = seconds;
+    is_replaying_ = false;
   }
 }
 

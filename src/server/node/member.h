@@ -100,6 +100,7 @@ class Member {
   Term leads_in() const { return Term(leads_in_term_); }
 
  private:
+  void Measure(Scrape* out);
   void NoteCommit(LogPosition committed);
   RaftLoopHooks HooksForRaft();
   LeaseLoopHooks HooksForLeases();
@@ -123,9 +124,11 @@ class Member {
 
   wal::CommitNote commit_note_;
   // The entries that this start replays, and when it began; for the log and the metrics.
-  Index replay_from_;
+  const Index replay_from_;
   const Index replay_to_;
   const RaftLoop::Clock::time_point replay_start_ = RaftLoop::Clock::now();
+  bool is_replaying_ = replay_to_ > replay_from_;
+  std::atomic<double> replay_seconds_{0};
 
   store::ApplyLoop apply_loop_;
   Transport transport_;

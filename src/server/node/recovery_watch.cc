@@ -22,7 +22,7 @@ RecoveryWatch::RecoveryWatch(const start::Started& started, Member* member,
       calls_(member->identity(), certificates.peer.dialer, certificates.client.dialer,
              stop_.get_token()),
       supervisor_(started, this, &calls_, /*env=*/nullptr) {
-  metrics->Add([this](Metrics* out) {
+  metrics->Add([this](Scrape* out) {
     const std::vector<start::Standing> foreign = supervisor_.ForeignNodes();
     const auto former = std::ranges::count_if(foreign, [this](const start::Standing& node) {
       return member_->recovered().former.ids.contains(node.history.cluster);

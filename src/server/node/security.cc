@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "common/log.h"
-#include "server/metrics/part_metrics.h"
 #include "server/node/self_signed.h"
 #include "tls/credentials.h"
 
@@ -44,7 +43,7 @@ CallerRules RulesForCallers(const ServerOptions& options, const PortCertificates
 
 }  // namespace
 
-StatusOr<NodeCertificates> OpenCertificates(const ServerOptions& options, Metrics* metrics) {
+StatusOr<NodeCertificates> OpenCertificates(const ServerOptions& options) {
   tls::TlsConfig client = options.client_tls;
   tls::TlsConfig peer = options.peer_tls;
   if (!options.cipher_suites.empty()) {
@@ -67,13 +66,11 @@ StatusOr<NodeCertificates> OpenCertificates(const ServerOptions& options, Metric
   RAFTKV_ASSIGN_OR_RETURN(certificates.peer, PortCertificates::Open(peer));
   certificates.peer_tls = {certificates.peer.own.get(), /*at_http_urls=*/true};
   certificates.caller_rules = RulesForCallers(options, certificates.peer);
-  AddMetrics(metrics, "client", certificates.client.own.get());
-  AddMetrics(metrics, "peer", certificates.peer.own.get());
   return certificates;
 }
 
 StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, NodeId self,
-                                            Refusals* refusals, Metrics* metrics) {
+                                            Refusals* refusals) {
   const AuthOptions& auth = options.auth;
   Authentication opened;
   if (!auth.audit_file.empty()) {
@@ -84,8 +81,6 @@ StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, NodeId
     RAFTKV_ASSIGN_OR_RETURN(jwt, Jwt::Open(*auth.jwt));
   }
   opened.logins = std::make_unique<Logins>(auth, std::move(jwt), refusals);
-  AddMetrics(metrics, opened.logins.get());
-  if (opened.audit) AddMetrics(metrics, opened.audit.get());
   return opened;
 }
 

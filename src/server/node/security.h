@@ -7,7 +7,6 @@
 #include "server/auth/audit_log.h"
 #include "server/auth/logins.h"
 #include "server/config/options.h"
-#include "server/metrics/metrics.h"
 #include "server/net/connection_acceptor.h"
 #include "server/net/port_certificates.h"
 #include "server/peer/caller_check.h"
@@ -27,10 +26,10 @@ struct Authentication {
 };
 
 // Reads the certificates, and warns of URLs that don't use them. Errors name the file.
-StatusOr<NodeCertificates> OpenCertificates(const ServerOptions& options, Metrics* metrics);
+StatusOr<NodeCertificates> OpenCertificates(const ServerOptions& options);
 
 // Opens the audit log, and reads the keys for tokens.
 StatusOr<Authentication> OpenAuthentication(const ServerOptions& options, NodeId self,
-                                            Refusals* refusals, Metrics* metrics);
+                                            Refusals* refusals);
 
 }  // namespace raftkv::server

@@ -2,11 +2,11 @@
 #pragma once
 
 #include "server/api/quotas/quota_guard.h"
-#include "server/metrics/metrics.h"
+#include "server/metrics/scrape.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {
 
-void AddMetrics(Metrics* metrics, QuotaGuard* quotas, const store::KvStore* state);
+void AddMetrics(Scrape* out, QuotaGuard* quotas, const store::KvStore* state);
 
 }  // namespace raftkv::server
