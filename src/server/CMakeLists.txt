@@ -48,7 +48,7 @@ raftkv_library(raftkv_server
   SOURCES
     app.cc run_node.cc
     node/front_ends.cc node/housekeeping.cc node/member.cc node/node_directory.cc node/security.cc
-    node/etcd_takeover.cc node/self_signed.cc node/member_view.cc node/thread_executor.cc
+    node/etcd_takeover.cc node/self_signed.cc node/thread_executor.cc
     auth/audit_log.cc auth/hmac.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
     api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc

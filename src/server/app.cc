@@ -177,8 +177,7 @@ bool App::WaitUntilWorking() {
   do {
     const auto answer = std::make_shared<std::promise<bool>>();
     std::future<bool> works = answer->get_future();
-    member_->raft_loop().ReadBarrier(
-        [answer](const Status& status) { answer->set_value(status.ok()); }, {}, {Claim::kOwn});
+    member_->ReadBarrier([answer](const Status& status) { answer->set_value(status.ok()); });
     while (works.wait_for(kPause) != std::future_status::ready) {
       if (stop_.stop_requested()) return false;
     }

@@ -23,9 +23,8 @@ Housekeeping::Housekeeping(const ServerOptions& options, Member* member, NodeApi
       backups_(member->engine(), identity_.data_dir, member->memory()),
       token_use_sync_(OptionsForTokenUses(peers), tokens),
       memory_(options, member->memory(), member->engine(), member->state(), tokens),
-      view_(member, peers),
       executor_(&member->background(), &member->readers()),
-      jobs_(options, &view_, &executor_, SetupForJobs(backup_place, rollbacks, metrics)) {
+      jobs_(options, member, &executor_, SetupForJobs(backup_place, rollbacks, metrics)) {
   if (ContinuousBackup* const continuous = jobs_.continuous_backup()) {
     api->cluster().SetAskForCopy([continuous](const raftkvpb::BackUpRequest& request) {
       return request.takes_over() ? continuous->AskToTakeOver(request.id())

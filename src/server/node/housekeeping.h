@@ -5,7 +5,7 @@
 #include "server/api/node_api.h"
 #include "server/jobs/member_jobs.h"
 #include "server/metrics/metrics.h"
-#include "server/node/member_view.h"
+#include "server/node/member.h"
 #include "server/node/memory_keeper.h"
 #include "server/node/thread_executor.h"
 #include "server/snapshot/backup_transfers.h"
@@ -54,7 +54,6 @@ class Housekeeping {
   TokenUseSync token_use_sync_;
   MemoryKeeper memory_;
   CompactionRhythm compactions_;
-  ThreadedMemberView view_;
   Executor::Time next_refusals_;
   ThreadExecutor executor_;
   MemberJobs jobs_;  // last, because its threads use the others

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <future>
-#include <thread>
+#include <optional>
 #include <utility>
 
 #include "common/log.h"
@@ -12,6 +12,7 @@
 #include "common/random_id.h"
 #include "server/metrics/part_metrics.h"
 #include "server/metrics/peer_metrics.h"
+#include "server/peer/peer_hash.h"
 #include "server/snapshot/snapshot_store.h"
 
 namespace raftkv::server {
@@ -91,6 +92,7 @@ Member::Member(const ServerOptions& options, const MemberIdentity& identity, Mem
       identity_(identity),
       memory_(memory),
       data_(data),
+      peers_(peer_certificates.dialer),
       event_loop_(event_loop),
       metrics_(metrics),
       listener_(listener),
@@ -120,7 +122,7 @@ Member::Member(const ServerOptions& options, const MemberIdentity& identity, Mem
                   ObserveMicroseconds(UpkeepDurations(metrics, UpkeepTask::kCut))),
       lease_loop_(OptionsForLeases(options), state(), &raft_loop_, HooksForLeases()),
       snapshot_sender_(
-          OptionsForSnapshots(options, identity, peer_certificates.dialer, &transport_),
+          OptionsForSnapshots(options, identity, peers_, &transport_),
           StoreChunkSource(engine(), identity.data_dir + "/" + kOutgoingSnapshotFolder, state()),
           std::bind_front(&Transport::AddressOf, &transport_),
           std::bind_front(&RaftLoop::OnSnapshotSent, &raft_loop_)) {
@@ -247,6 +249,30 @@ void Member::OnSnapshotReceived(NodeId from, Term term, raft::SnapshotMeta snaps
     // Dropping a column family writes the MANIFEST, and the raft thread must not wait for that.
     if (!taken) background_.Post(drop);
   });
+}
+
+void Member::Propose(store::CommandType type, const std::string& body, Term only_in, Done done) {
+  raft_loop_.Write(
+      EncodeOwn(type, body),
+      [done = std::move(done)](store::ApplyResult&& result) { done(std::move(result.status)); },
+      {Claim::kOwn}, only_in);
+}
+
+// In this order, a snapshot that ends meanwhile is seen twice instead of not at all.
+MemberProgress Member::progress() const {
+  return {.apply_us = apply_loop_.apply_cpu_us(),
+          .log_deleted_to = log_writer_.deleted_to(),
+          .is_sending_snapshot = snapshot_sender_.sending(),
+          .snapshots_delivered = snapshot_sender_.stats().completed};
+}
+
+StatusOr<HashKvAnswer> Member::AskHash(NodeId member, uint64_t revision,
+                                       const ShouldStop& should_stop) {
+  const std::optional<Url> url = transport_.AddressOf(member);
+  if (!url) return Status(Code::kUnavailable, "its address is not known");
+  return AskHashKv(
+      {{identity_.cluster_id, identity_.history}, id(), member, *url, revision, peers_},
+      should_stop);
 }
 
 void Member::HandLeadershipOn(std::chrono::milliseconds timeout) {

@@ -4,9 +4,11 @@
 
 #include <atomic>
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "common/status.h"
 #include "common/worker_pool.h"
@@ -23,6 +25,7 @@
 #include "server/peer/transport.h"
 #include "server/snapshot/snapshot_receiver.h"
 #include "server/snapshot/snapshot_sender.h"
+#include "server/view/local_member.h"
 #include "store/apply_loop.h"
 #include "wal/commit_note.h"
 #include "wal/log_writer.h"
@@ -56,7 +59,7 @@ class MemberListener {
 };
 
 // One thread starts and stops it. The parts that it hands out are thread-safe.
-class Member {
+class Member final : public LocalMember {
  public:
   // Call RecordStart on `data` first. All arguments must outlive the member.
   Member(const ServerOptions& options, const MemberIdentity& identity, MemoryBudget* memory,
@@ -78,12 +81,8 @@ class Member {
   // Stops all threads. Idempotent.
   void Stop();
 
-  const MemberIdentity& identity() const { return identity_; }
   MemoryBudget* memory() const { return memory_; }
-  const datadir::Directory& data() const { return data_; }
   const datadir::Recovered& recovered() const { return data_.recovered; }
-  store::Engine* engine() const { return data_.engine.get(); }
-  store::KvStore* state() const { return data_.recovered.kv_store.get(); }
   store::ApplyLoop& apply_loop() { return apply_loop_; }
   Transport& transport() { return transport_; }
   // Returns the threads for small work that may wait for the disk.
@@ -93,11 +92,34 @@ class Member {
   WorkerPool& background() { return background_; }
   RaftLoop& raft_loop() { return raft_loop_; }
   LeaseLoop& lease_loop() { return lease_loop_; }
-  SnapshotSender& snapshot_sender() { return snapshot_sender_; }
   SnapshotReceiver* snapshot_receiver() { return snapshot_receiver_.get(); }  // null before Start
-  wal::LogWriter& log_writer() { return log_writer_; }
-  // Returns the term in which this member leads, or none. Takes no lock.
-  Term leads_in() const { return Term(leads_in_term_); }
+
+  // These functions implement LocalMember.
+  const MemberIdentity& identity() const override { return identity_; }
+  const datadir::Directory& data() const override { return data_; }
+  ReplicaStatus status() const override { return raft_loop_.status(); }
+  Term leads_in() const override { return Term(leads_in_term_); }
+  uint64_t bytes_applied() const override { return raft_loop_.bytes_applied(); }
+  uint32_t feature_level() const override { return raft_loop_.feature_level(); }
+  void SetFeatureLevel(uint32_t level) override { raft_loop_.SetFeatureLevel(level); }
+  void LimitWrites(uint64_t bytes) override { raft_loop_.LimitWrites(bytes); }
+  void CutLog(Index index) override { raft_loop_.CutLog(index); }
+  void ReadBarrier(Done done) override {
+    raft_loop_.ReadBarrier(std::move(done), {}, {Claim::kOwn});
+  }
+  void TransferLeadership(NodeId to) override {
+    raft_loop_.TransferLeadership(to, [](const Status& /*tried_again_later*/) {});
+  }
+  void Propose(store::CommandType type, const std::string& body, Term only_in, Done done) override;
+  MemberProgress progress() const override;
+  void LimitCompaction(std::function<bool()> has_room) override {
+    apply_loop_.LimitCompaction(std::move(has_room));
+  }
+  void SendNotes(NodeId to, const peer::v1::Notes& notes) override {
+    transport_.SendNotes(to, notes);
+  }
+  StatusOr<HashKvAnswer> AskHash(NodeId member, uint64_t revision,
+                                 const ShouldStop& should_stop) override;
 
  private:
   void Measure(Scrape* out);
@@ -115,6 +137,7 @@ class Member {
   const MemberIdentity& identity_;
   MemoryBudget* const memory_;
   const datadir::Directory& data_;
+  const Dialer& peers_;
   rpc::EventLoop* const event_loop_;
   Metrics* const metrics_;
   MemberListener* const listener_;
