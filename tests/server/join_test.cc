@@ -16,6 +16,32 @@ namespace {
 
 const std::vector<Url> kOwn = {{"127.0.0.1", 7001}, {"127.0.0.1", 7002}};
 
+using start::ClusterMember;
+
+struct JoinedCluster {
+  ClusterId cluster;
+  NodeId self;
+  NodeId leader;
+  std::vector<ClusterMember> members;
+};
+
+peer::v1::MembersResponse ResponseWith(const JoinedCluster& cluster) {
+  peer::v1::MembersResponse response;
+  response.set_cluster(cluster.cluster.value());
+  response.set_history(EncodeClusterHistory({}));
+  response.set_from(cluster.self.value());
+  response.set_leader(cluster.leader.value());
+  for (const ClusterMember& member : cluster.members) {
+    auto* out = response.add_members();
+    out->set_id(member.id.value());
+    out->set_name(member.name);
+    for (const std::string& url : member.peer_urls) out->add_peer_urls(url);
+    out->set_learner(member.learner);
+    out->set_removed(member.removed);
+  }
+  return response;
+}
+
 PeerHandlers WithLeader() {
   PeerHandlers handlers;
   handlers.standing = [](const auto&) { return EncodeStanding({.leader = NodeId(1)}, 0); };
@@ -27,7 +53,9 @@ class AskedMember {
   explicit AskedMember(const JoinedCluster& knows)
       : peer_(knows.cluster, knows.self, [&knows] {
           PeerHandlers handlers = WithLeader();
-          handlers.members = [knows](const PeerHandlers::MembersDone& done) { done(knows); };
+          handlers.members = [knows](const PeerHandlers::MembersDone& done) {
+            done(ResponseWith(knows));
+          };
           return handlers;
         }()) {}
 
@@ -131,7 +159,7 @@ TEST(AskToJoin, GivesUpWhenAStopIsRequested) {
   });
   const auto joined = AskToJoin({silent.url()}, stop.get_token());
   stopper.join();
-  answer(Knows(1));  // every call wants one
+  answer(ResponseWith(Knows(1)));  // every call wants one
   EXPECT_EQ(joined.status().code(), Code::kCancelled);
   EXPECT_EQ(AskToJoin({{"127.0.0.1", 1}}, stop.get_token()).status().code(), Code::kCancelled);
 }

@@ -177,27 +177,28 @@ void FrontEnds::AnswerMembers(const PeerHandlers::MembersDone& done) {
   member_->raft_loop().ReadBarrier(answer, kMembersTimeout);
 }
 
-JoinedCluster FrontEnds::KnownCluster() const {
+peer::v1::MembersResponse FrontEnds::KnownCluster() const {
   const RaftStatus status = member_->raft_loop().status();
-  JoinedCluster cluster;
-  cluster.cluster = identity_.cluster_id;
-  cluster.history = identity_.history->Get();
-  cluster.self = identity_.id;
-  cluster.leader = status.leader;
+  peer::v1::MembersResponse cluster;
+  cluster.set_cluster(identity_.cluster_id.value());
+  cluster.set_history(EncodeClusterHistory(identity_.history->Get()));
+  cluster.set_from(identity_.id.value());
+  cluster.set_leader(status.leader.value());
   if (status.membership == nullptr) return cluster;
   for (const etcdserverpb::Member& member : api_->cluster().Describe(*status.membership)) {
-    ClusterMember& out = cluster.members.emplace_back();
-    out.id = NodeId(member.id());
-    out.name = member.name();
-    out.peer_urls.assign(member.peerurls().begin(), member.peerurls().end());
-    out.learner = member.islearner();
+    peer::v1::PeerMember* const out = cluster.add_members();
+    out->set_id(member.id());
+    out->set_name(member.name());
+    *out->mutable_peer_urls() = member.peerurls();
+    out->set_learner(member.islearner());
   }
   // List removed members too, so that one that comes back with an empty directory finds out.
-  for (const NodeId id : status.membership->removed) {
-    const auto info = status.membership->info.find(id);
-    if (info == status.membership->info.end()) continue;
-    cluster.members.push_back(
-        {id, "", info->second.peer_urls, /*learner=*/false, /*removed=*/true});
+  for (const auto& [id, info] : status.membership->info) {
+    if (!status.membership->removed.contains(id)) continue;
+    peer::v1::PeerMember* const out = cluster.add_members();
+    out->set_id(id.value());
+    out->mutable_peer_urls()->Add(info.peer_urls.begin(), info.peer_urls.end());
+    out->set_removed(true);
   }
   return cluster;
 }

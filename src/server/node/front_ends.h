@@ -57,7 +57,7 @@ class FrontEnds {
   PeerHandlers HandlersForPeers(OnNotes on_notes);
   void Heal(const peer::v1::HealRequest& request, const std::function<void(Status)>& done);
   void AnswerMembers(const PeerHandlers::MembersDone& done);
-  JoinedCluster KnownCluster() const;
+  peer::v1::MembersResponse KnownCluster() const;
 
   const ServerOptions& options_;
   const MemberIdentity& identity_;

@@ -23,23 +23,6 @@ constexpr size_t kBatchBytesMax = 1 << 30;
 // these streams are never held.
 constexpr int32_t kRaftStreamWindow = 32 << 20;
 
-peer::v1::MembersResponse Describe(const JoinedCluster& cluster) {
-  peer::v1::MembersResponse response;
-  response.set_cluster(cluster.cluster.value());
-  response.set_history(EncodeClusterHistory(cluster.history));
-  response.set_from(cluster.self.value());
-  response.set_leader(cluster.leader.value());
-  for (const ClusterMember& member : cluster.members) {
-    auto* out = response.add_members();
-    out->set_id(member.id.value());
-    out->set_name(member.name);
-    for (const std::string& url : member.peer_urls) out->add_peer_urls(url);
-    out->set_learner(member.learner);
-    out->set_removed(member.removed);
-  }
-  return response;
-}
-
 // Refuses one call of a method that the peer port does not have. It owns itself, as UnaryCall does.
 class StrayCall final : public Tag {
  public:
@@ -389,9 +372,8 @@ void PeerService::ServeMembers(
     call->FinishAs(status, {});
     return;
   }
-  handlers_.members([call](StatusOr<JoinedCluster> cluster) {
-    call->FinishAs(ToGrpc(cluster.status()),
-                   cluster.ok() ? Describe(*cluster) : peer::v1::MembersResponse());
+  handlers_.members([call](const StatusOr<peer::v1::MembersResponse>& cluster) {
+    call->FinishAs(ToGrpc(cluster.status()), cluster.ok() ? *cluster : peer::v1::MembersResponse());
   });
 }
 

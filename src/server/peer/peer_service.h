@@ -22,7 +22,6 @@
 #include "server/net/peer_cluster.h"
 #include "server/net/unary_call.h"
 #include "server/peer/caller_check.h"
-#include "server/peer/member_list.h"
 #include "server/peer/peer_hash.h"
 #include "wal/first_start.h"
 
@@ -50,8 +49,8 @@ struct PeerHandlers {
   // Reports the address of the sender of a new stream, for Transport::AddContact.
   std::function<void(NodeId from, const std::string& url)> on_contact;
   // Asks for the members of the cluster. `done` is called once, on any thread, with the current
-  // members (`self` is this node), or with an error if this node can't find out.
-  using MembersDone = std::function<void(StatusOr<JoinedCluster>)>;
+  // members (`from` is this node), or with an error if this node can't find out.
+  using MembersDone = std::function<void(StatusOr<peer::v1::MembersResponse>)>;
   std::function<void(MembersDone done)> members;
   // Asks for a new member in the place of one without data. `done` is called once, on any thread.
   std::function<void(const peer::v1::HealRequest&, std::function<void(Status)> done)> heal;
