@@ -181,7 +181,7 @@ class Server {
     if (!waiting_.empty()) disk_.TryGive(&waiting_, &bytes_);
     for (PutCall* call : synced) {
       response_.mutable_header()->set_revision(++revision_);
-      call->Finish(raftkv::Status(), response_);
+      call->FinishAs(grpc::Status::OK, response_);
     }
   }
 

@@ -7,11 +7,8 @@
 #include <grpcpp/support/async_unary_call.h>
 
 #include <functional>
-#include <utility>
 
-#include "common/status.h"
 #include "server/net/grpc_loop.h"
-#include "server/net/rpc_status.h"
 
 namespace raftkv::server {
 
@@ -23,7 +20,7 @@ class UnaryCall final : public Tag {
   // Asks gRPC for the next request of the method.
   using Accept = std::function<void(grpc::ServerContext*, Request*,
                                     grpc::ServerAsyncResponseWriter<Response>*, void* tag)>;
-  // Serves one request. Finish or FinishAs must then be called exactly once, on any thread.
+  // Serves one request. FinishAs must then be called exactly once, on any thread.
   using Handler = std::function<void(UnaryCall*)>;
 
   static void Start(OpenCalls* open, const Accept& accept, const Handler& handler) {
@@ -46,17 +43,6 @@ class UnaryCall final : public Tag {
   Request& request() { return request_; }
 
   // Sends the answer. The call must not be used afterwards.
-  void Finish(const Status& status, const Response& response) {
-    Given();
-    if (status.ok()) {
-      writer_.Finish(response, grpc::Status::OK, this);
-      return;
-    }
-    context_.AddTrailingMetadata(kOutcomeMeta, OutcomeOf(status));
-    writer_.FinishWithError(ToGrpc(status), this);
-  }
-
-  // Sends the answer as Finish does, but takes a gRPC status.
   void FinishAs(const grpc::Status& status, const Response& response) {
     Given();
     if (status.ok()) {
