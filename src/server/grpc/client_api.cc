@@ -42,11 +42,11 @@ StatusOr<std::unique_ptr<ClientApi>> ClientApi::Start(
         MethodServer::kStallMax, /*connections_max=*/0, &api->buffers_));
   }
   if (loops.size() > 1) api->acceptor_->SpreadHandshakes(options.threads.pool());
-  api->acceptor_->SetHttp1(std::move(take_http1));
-  api->acceptor_->SetHttp2([servers = &api->servers_](rpc::Accepted accepted) {
-    (*std::ranges::min_element(*servers, {}, &MethodServer::connections))
-        ->Take(std::move(accepted));
-  });
+  api->acceptor_->SetHttp(std::move(take_http1),
+                          [servers = &api->servers_](rpc::Accepted accepted) {
+                            (*std::ranges::min_element(*servers, {}, &MethodServer::connections))
+                                ->Take(std::move(accepted));
+                          });
   api->acceptor_->Start();
   return api;
 }

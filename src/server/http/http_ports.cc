@@ -26,8 +26,8 @@ StatusOr<std::vector<int>> HttpPorts::Listen(const std::vector<Url>& urls) {
                                               server_.TakeHttp2(), MethodServer::kStallMax,
                                               http2_connections_max_, &http2_buffers_);
   port.acceptor->ExpectNoGrpc();
-  port.acceptor->SetHttp1(std::bind_front(&HttpServer::Take, &server_));
-  port.acceptor->SetHttp2(std::bind_front(&MethodServer::Take, port.http2.get()));
+  port.acceptor->SetHttp(std::bind_front(&HttpServer::Take, &server_),
+                         std::bind_front(&MethodServer::Take, port.http2.get()));
   port.acceptor->Start();
   ports_.push_back(std::move(port));
   return ports_.back().acceptor->ports();

@@ -273,16 +273,15 @@ class ConnectionAcceptor::Newcomer final : public rpc::EventLoop::Socket {
 
   bool HandOver(const Take& take) {
     const int socket = Release();
-    const Take& taker = take ? take : acceptor_->take_http2_;
     rpc::Accepted accepted = tls_ != nullptr
                                  ? rpc::Accepted{socket, std::move(tls_), /*is_tls=*/true}
                                  : rpc::Accepted::Plain(socket);
     tenant_->use.Set(ConnectionUse::kIdle);
     tenant_->use.NoteCall();
-    tenant_->Settle(IdleConnectionBytes(&taker != &acceptor_->take_http1_, accepted.is_tls),
+    tenant_->Settle(IdleConnectionBytes(&take != &acceptor_->take_http1_, accepted.is_tls),
                     accepted.bytes->PeerName());
     accepted.slot = tenant_;
-    taker(std::move(accepted));
+    take(std::move(accepted));
     return true;
   }
 
@@ -375,10 +374,6 @@ void ConnectionAcceptor::Add(int socket, const Listener* listener) {
     const auto place =
         newcomers_.emplace(newcomers_.end(), this, socket, listener, std::move(tenant));
     place->Begin(place);
-  } else if (take_http2_) {
-    rpc::Accepted accepted = rpc::Accepted::Plain(socket);
-    accepted.slot = std::move(tenant);
-    take_http2_(std::move(accepted));
   } else {
     tenant->Leave();
     GiveToGrpc(socket, *listener, /*is_tls=*/false);

@@ -55,15 +55,16 @@ class ConnectionAcceptor {
 
   // Serves a connection. Runs on the acceptor's thread and must not block.
   using Take = std::function<void(rpc::Accepted)>;
-  // The next four functions choose the server for each protocol. Before Start, call AddTo or
-  // SetHttp2. The other two are optional.
+  // The next three functions choose the server for each protocol. Before Start, call AddTo or
+  // SetHttp. The third is optional.
   //
-  // Gives connections that speak gRPC to the builder's server. Call it before BuildAndStart.
+  // Gives connections to the builder's gRPC server. Call it before BuildAndStart.
   void AddTo(grpc::ServerBuilder* builder);
-  // Gives connections that speak HTTP/2 to `take` instead of a gRPC server.
-  void SetHttp2(Take take) { take_http2_ = std::move(take); }
-  // Gives connections that speak HTTP/1 to `take`. Without this call, they are treated as gRPC.
-  void SetHttp1(Take take) { take_http1_ = std::move(take); }
+  // Gives connections to one of these instead, by their version of HTTP.
+  void SetHttp(Take take_http1, Take take_http2) {
+    take_http1_ = std::move(take_http1);
+    take_http2_ = std::move(take_http2);
+  }
   // Gives other members' Raft streams (peer_metadata.h) to `take`. Without this call, they are
   // treated like other gRPC connections.
   void SetRaftStreams(Take take) { take_raft_streams_ = std::move(take); }
