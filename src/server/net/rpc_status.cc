@@ -1,60 +1,56 @@
 #include "server/net/rpc_status.h"
 
+#include <algorithm>
+#include <iterator>
+
 #include "common/etcd_errors.h"
 
 namespace raftkv::server {
+namespace {
 
-grpc::StatusCode ToGrpcCode(Code code) {
-  switch (code) {
-    case Code::kOk:
-      return grpc::StatusCode::OK;
-    case Code::kInvalidArgument:
-      return grpc::StatusCode::INVALID_ARGUMENT;
-    case Code::kNotFound:
-      return grpc::StatusCode::NOT_FOUND;
-    case Code::kAlreadyExists:
-      return grpc::StatusCode::ALREADY_EXISTS;
-    case Code::kFailedPrecondition:
-    case Code::kNotLeader:
-      return grpc::StatusCode::FAILED_PRECONDITION;
-    case Code::kOutOfRange:
-      return grpc::StatusCode::OUT_OF_RANGE;
-    case Code::kResourceExhausted:
-      return grpc::StatusCode::RESOURCE_EXHAUSTED;
-    case Code::kUnavailable:
-    case Code::kDropped:
-    case Code::kOutcomeUnknown:
-      return grpc::StatusCode::UNAVAILABLE;
-    case Code::kDeadlineExceeded:
-      return grpc::StatusCode::DEADLINE_EXCEEDED;
-    case Code::kCancelled:
-      return grpc::StatusCode::CANCELLED;
-    case Code::kUnimplemented:
-      return grpc::StatusCode::UNIMPLEMENTED;
-    case Code::kPermissionDenied:
-      return grpc::StatusCode::PERMISSION_DENIED;
-    case Code::kUnauthenticated:
-      return grpc::StatusCode::UNAUTHENTICATED;
-    case Code::kUnknown:
-      return grpc::StatusCode::UNKNOWN;
-    case Code::kCorruption:
-      return grpc::StatusCode::DATA_LOSS;
-    case Code::kIoError:
-    case Code::kInternal:
-      return grpc::StatusCode::INTERNAL;
-  }
-  return grpc::StatusCode::UNKNOWN;
+struct CodeRow {
+  Code ours;
+  grpc::StatusCode of_grpc;
+  int http;
+};
+
+// If several of ours have the same code in gRPC, the first is the one that it is read as.
+constexpr CodeRow kCodeRows[] = {
+    {Code::kOk, grpc::StatusCode::OK, 200},
+    {Code::kInvalidArgument, grpc::StatusCode::INVALID_ARGUMENT, 400},
+    {Code::kNotFound, grpc::StatusCode::NOT_FOUND, 404},
+    {Code::kAlreadyExists, grpc::StatusCode::ALREADY_EXISTS, 409},
+    {Code::kFailedPrecondition, grpc::StatusCode::FAILED_PRECONDITION, 400},
+    {Code::kOutOfRange, grpc::StatusCode::OUT_OF_RANGE, 400},
+    {Code::kResourceExhausted, grpc::StatusCode::RESOURCE_EXHAUSTED, 429},
+    {Code::kUnavailable, grpc::StatusCode::UNAVAILABLE, 503},
+    {Code::kDeadlineExceeded, grpc::StatusCode::DEADLINE_EXCEEDED, 503},
+    {Code::kCancelled, grpc::StatusCode::CANCELLED, 503},
+    {Code::kUnimplemented, grpc::StatusCode::UNIMPLEMENTED, 501},
+    {Code::kPermissionDenied, grpc::StatusCode::PERMISSION_DENIED, 403},
+    {Code::kUnauthenticated, grpc::StatusCode::UNAUTHENTICATED, 401},
+    {Code::kUnknown, grpc::StatusCode::UNKNOWN, 500},
+    {Code::kCorruption, grpc::StatusCode::DATA_LOSS, 500},
+    {Code::kInternal, grpc::StatusCode::INTERNAL, 500},
+    {Code::kIoError, grpc::StatusCode::INTERNAL, 500},
+    {Code::kNotLeader, grpc::StatusCode::FAILED_PRECONDITION, 503},
+    {Code::kDropped, grpc::StatusCode::UNAVAILABLE, 503},
+    {Code::kOutcomeUnknown, grpc::StatusCode::UNAVAILABLE, 503},
+};
+static_assert(std::size(kCodeRows) == static_cast<size_t>(Code::kOutcomeUnknown) + 1);
+
+CodeRow RowOf(Code code) {
+  const CodeRow* const row = std::ranges::find(kCodeRows, code, &CodeRow::ours);
+  return row != std::end(kCodeRows) ? *row : CodeRow{code, grpc::StatusCode::UNKNOWN, 500};
 }
 
+}  // namespace
+
+grpc::StatusCode ToGrpcCode(Code code) { return RowOf(code).of_grpc; }
+
 Code FromGrpcCode(grpc::StatusCode code) {
-  for (const Code ours :
-       {Code::kOk, Code::kInvalidArgument, Code::kNotFound, Code::kAlreadyExists,
-        Code::kFailedPrecondition, Code::kOutOfRange, Code::kResourceExhausted, Code::kUnavailable,
-        Code::kDeadlineExceeded, Code::kCancelled, Code::kUnimplemented, Code::kPermissionDenied,
-        Code::kUnauthenticated, Code::kUnknown, Code::kCorruption}) {
-    if (ToGrpcCode(ours) == code) return ours;
-  }
-  return Code::kInternal;
+  const CodeRow* const row = std::ranges::find(kCodeRows, code, &CodeRow::of_grpc);
+  return row != std::end(kCodeRows) ? row->ours : Code::kInternal;
 }
 
 grpc::Status ToGrpc(const Status& status) { return {ToGrpcCode(status.code()), status.message()}; }
@@ -64,40 +60,6 @@ const char* OutcomeOf(const Status& status) {
   return SaysApplied(status) ? "applied" : "not-applied";
 }
 
-int ToHttpStatus(Code code) {
-  switch (code) {
-    case Code::kOk:
-      return 200;
-    case Code::kInvalidArgument:
-    case Code::kOutOfRange:
-    case Code::kFailedPrecondition:
-      return 400;
-    case Code::kUnauthenticated:
-      return 401;
-    case Code::kPermissionDenied:
-      return 403;
-    case Code::kNotFound:
-      return 404;
-    case Code::kAlreadyExists:
-      return 409;
-    case Code::kResourceExhausted:
-      return 429;
-    case Code::kUnimplemented:
-      return 501;
-    case Code::kUnavailable:
-    case Code::kNotLeader:
-    case Code::kDropped:
-    case Code::kOutcomeUnknown:
-    case Code::kDeadlineExceeded:
-    case Code::kCancelled:
-      return 503;
-    case Code::kCorruption:
-    case Code::kIoError:
-    case Code::kInternal:
-    case Code::kUnknown:
-      return 500;
-  }
-  return 500;
-}
+int ToHttpStatus(Code code) { return RowOf(code).http; }
 
 }  // namespace raftkv::server
