@@ -24,6 +24,10 @@ constexpr char kCorruptText[] = "etcdserver: corrupt cluster";
 NodeApi::Parts PartsOf(LoopNode* node, WorkerPool* readers, ReadLanes* lanes,
                        const rpc::EventLoop* event_loop) {
   NodeApi::Parts parts;
+  static EventJournal journal;
+  parts.journal = &journal;
+  parts.metrics = [] { return std::vector<prometheus::MetricFamily>(); };
+  parts.complete_report = [](raftkvpb::ReportResponse*) {};
   parts.engine = &node->engine();
   parts.store = &node->store();
   parts.apply_loop = &node->apply_loop();

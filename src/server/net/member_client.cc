@@ -15,12 +15,10 @@ std::string ScopeOfRelay(NodeId to, std::string_view method, std::string_view re
   return std::to_string(to.value()).append(" ").append(method).append(" ").append(request);
 }
 
-Status MemberClient::Ask(const etcdserverpb::Member& member, const MemberCall& call,
-                         std::string* asked) const {
+Status MemberClient::Ask(const etcdserverpb::Member& member, const MemberCall& call) const {
   const NodeId to(member.id());
   const std::optional<Url> url = peer_url_of(to);
   if (!url) return ErrNoLeader();
-  if (asked != nullptr) *asked = url->ToString();
   peer::v1::RelayRequest request;
   request.set_method(call.method);
   request.set_request(call.request.SerializeAsString());

@@ -40,10 +40,8 @@ struct MemberClient {
   std::function<std::optional<Url>(NodeId)> peer_url_of = [](NodeId) { return std::nullopt; };
 
   // Blocks until `member` has responded or the time is up. That member does not forward the request.
-  // Without a response the status is kOutcomeUnknown, because the request may have arrived. Sets `asked`,
-  // unless it is null, to the last URL that was called.
-  Status Ask(const etcdserverpb::Member& member, const MemberCall& call,
-             std::string* asked = nullptr) const;
+  // Without a response the status is kOutcomeUnknown, because the request may have arrived.
+  Status Ask(const etcdserverpb::Member& member, const MemberCall& call) const;
 };
 
 }  // namespace raftkv::server

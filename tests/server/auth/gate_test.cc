@@ -105,6 +105,9 @@ class WholeApiTest : public RaftLoopTest {
   }
   NodeApi::Parts PartsOf() {
     NodeApi::Parts parts;
+    parts.journal = &journal_;
+    parts.metrics = [] { return std::vector<prometheus::MetricFamily>(); };
+    parts.complete_report = [](raftkvpb::ReportResponse*) {};
     parts.engine = &node_.engine();
     parts.store = &node_.store();
     parts.apply_loop = &node_.apply_loop();
@@ -190,6 +193,7 @@ class WholeApiTest : public RaftLoopTest {
   WorkerPool readers_;
   ReadLanes lanes_{&readers_};
   std::optional<Logins> logins_;
+  EventJournal journal_;
   std::optional<NodeApi> api_;
   std::optional<RecentLogins> recent_;  // if set, Call offers the gate a shortcut
   std::string response_;                // to the last Call, as text

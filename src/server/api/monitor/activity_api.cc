@@ -32,7 +32,7 @@ void SortRows(google::protobuf::RepeatedPtrField<Row>* rows, Key key) {
 }  // namespace
 
 ActivityApi::ActivityApi(Parts parts) : parts_(std::move(parts)) {
-  if (parts_.journal != nullptr) parts_.recorder->RestoreSlow(parts_.journal->SlowRequests());
+  parts_.recorder->RestoreSlow(parts_.journal->SlowRequests());
 }
 
 void ActivityApi::Recent(raftkvpb::RecentRequest request, const RequestContext& context,
@@ -52,7 +52,7 @@ raftkvpb::RecentResponse ActivityApi::OwnPart(const raftkvpb::RecentRequest& req
   raftkvpb::RecentResponse response;
   parts_.path->FillCurrentHeader(response.mutable_header());
   response.set_time_ms(NowMs());
-  if (request.subject() == Request::EVENTS && parts_.journal != nullptr) {
+  if (request.subject() == Request::EVENTS) {
     for (const auto& event : parts_.journal->Since(request.since_ms())) AddEvent(event, &response);
   } else if (request.subject() == Request::LOG) {
     for (const LoggedLine& line : RecentLogLines()) {
@@ -62,13 +62,13 @@ raftkvpb::RecentResponse ActivityApi::OwnPart(const raftkvpb::RecentRequest& req
   } else if (request.subject() == Request::TRENDS) {
     raftkvpb::Trend* const trend = response.add_trends();
     trend->set_member_id(response.header().member_id());
-    if (parts_.journal != nullptr) parts_.journal->trends().CopyTo(trend);
+    parts_.journal->trends().CopyTo(trend);
   } else {
     parts_.recorder->Report(request, &response);
     for (raftkvpb::ClientLoad& load : *response.mutable_clients()) AddLimits(&load);
   }
   constexpr int64_t kHourMs = 3'600'000;
-  const bool knows_earlier = parts_.journal != nullptr && parts_.journal->knows_earlier_requests();
+  const bool knows_earlier = parts_.journal->knows_earlier_requests();
   const bool has_forgotten = request.subject() == Request::TRAFFIC ||
                              (request.subject() == Request::SLOW && !knows_earlier);
   if (has_forgotten && start_ms_ > std::max(request.since_ms(), response.time_ms() - kHourMs)) {
@@ -138,7 +138,6 @@ void ActivityApi::Locks(raftkvpb::LocksRequest request, const RequestContext& co
 }
 
 bool ActivityApi::SaveSlowRequests() {
-  if (parts_.journal == nullptr) return false;
   std::vector<raftkvpb::SlowRequest> unsaved = parts_.recorder->TakeUnsavedSlow();
   for (raftkvpb::SlowRequest& slow : unsaved) parts_.journal->AddSlowRequest(std::move(slow));
   return !unsaved.empty();
@@ -150,7 +149,6 @@ void ActivityApi::Step(std::chrono::steady_clock::time_point now) {
   if (now < next_step_) return;
   next_step_ = now + std::chrono::seconds(1);
   parts_.recorder->Step();
-  if (parts_.journal == nullptr) return;
   // By the time of day, so that all members take their samples together.
   const int64_t interval = NowMs() / TrendHistory::kInterval.count();
   if (std::exchange(sampled_interval_, interval) == interval) return;

@@ -30,7 +30,7 @@ class ActivityApi {
     const store::KvStore* store = nullptr;
     const MonitorApi* monitor = nullptr;
     ActivityRecorder* recorder = nullptr;
-    EventJournal* journal = nullptr;  // null: there are no events or plots, and nothing is saved
+    EventJournal* journal = nullptr;
   };
   // Keeps the parts, which must outlive this object.
   explicit ActivityApi(Parts parts);

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <chrono>
+#include <optional>
 #include <thread>
 
 #include "common/errors/reason.h"
@@ -24,10 +25,10 @@ std::string MemberSurvey::Ask(size_t index, const char* method,
   // A stopping node waits for this, and has less than two seconds.
   constexpr std::chrono::milliseconds kTimeout{1000};
   if (members[index].clienturls().empty()) return "it has never started";
-  std::string url = "its peer URL";
-  const Status status =
-      client.Ask(members[index],
-                 {method, request, response, kTimeout, token_for, /*is_repeatable=*/true}, &url);
+  const std::optional<Url> known = client.peer_url_of(NodeId(members[index].id()));
+  const std::string url = known ? known->ToString() : "its peer URL";
+  const Status status = client.Ask(
+      members[index], {method, request, response, kTimeout, token_for, /*is_repeatable=*/true});
   if (!status.ok()) {
     // gRPC's errors are long chains that end with the cause.
     const std::string chain = ": " + status.message();

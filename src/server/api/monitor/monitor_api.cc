@@ -3,16 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/formats/moment.h"
 #include "server/config/options.h"
 #include "server/process/logging.h"
 #include "server/space/growth.h"
 
 namespace raftkv::server {
 namespace {
-
-int64_t UnixMs(std::chrono::system_clock::time_point time = std::chrono::system_clock::now()) {
-  return time.time_since_epoch() / std::chrono::milliseconds(1);
-}
 
 // Adds the samples of a histogram. All that are added to one `sum` must have the same buckets.
 void AddSamples(const prometheus::ClientMetric::Histogram& histogram, raftkvpb::Durations* sum) {
@@ -66,13 +63,13 @@ void AddStandbys(const std::vector<StandbyStatus>& standbys, raftkvpb::ReportRes
 
 void AskForReport(const MemberSurvey& survey, size_t index, raftkvpb::MemberOverview* overview) {
   raftkvpb::ReportResponse report;
-  const int64_t asked_ms = UnixMs();
+  const int64_t asked_ms = NowMs();
   overview->set_error(survey.Ask(index, "/raftkvpb.Monitor/Report", raftkvpb::ReportRequest(),
                                  &report,
                                  [&report] { return report.status().header().member_id(); }));
   if (!overview->error().empty()) return;
   // The member read its clock at some moment of the call.
-  const int64_t nearest_ms = std::clamp(report.time_ms(), asked_ms, std::max(asked_ms, UnixMs()));
+  const int64_t nearest_ms = std::clamp(report.time_ms(), asked_ms, std::max(asked_ms, NowMs()));
   overview->set_clock_offset_ms(report.time_ms() - nearest_ms);
   *overview->mutable_report() = std::move(report);
 }
@@ -81,10 +78,8 @@ void AskForReport(const MemberSurvey& survey, size_t index, raftkvpb::MemberOver
 
 raftkvpb::ReportResponse MonitorApi::OwnFigures() const {
   raftkvpb::ReportResponse report;
-  if (parts_.metrics) {
-    for (const prometheus::MetricFamily& family : parts_.metrics()) AddToReport(family, &report);
-  }
-  report.set_time_ms(UnixMs());
+  for (const prometheus::MetricFamily& family : parts_.metrics()) AddToReport(family, &report);
+  report.set_time_ms(NowMs());
   return report;
 }
 
@@ -95,7 +90,7 @@ raftkvpb::ReportResponse MonitorApi::OwnReport() const {
   const RaftStatus raft = parts_.raft_loop->status();
   *report.mutable_health() = HealthReport(parts_.maintenance->health(), raft.unheard_members);
   if (raft.standbys != nullptr) AddStandbys(*raft.standbys, &report);
-  if (parts_.complete_report) parts_.complete_report(&report);
+  parts_.complete_report(&report);
   return report;
 }
 
@@ -155,7 +150,7 @@ void MonitorApi::Log(raftkvpb::LogRequest /*request*/, const RequestContext& /*c
     raftkvpb::LogResponse response;
     for (const LoggedLine& logged : RecentLogLines()) {
       raftkvpb::LogResponse::Line* line = response.add_lines();
-      line->set_time_ms(UnixMs(logged.time));
+      line->set_time_ms(logged.time.time_since_epoch() / std::chrono::milliseconds(1));
       line->set_level(logged.level);
       line->set_text(logged.text);
     }

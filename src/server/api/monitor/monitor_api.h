@@ -35,8 +35,8 @@ class MonitorApi {
     RaftLoop* raft_loop = nullptr;
     WorkerPool* admin = nullptr;  // waits for the other members
     MemberClient members;
-    CollectMetrics metrics;          // empty: reports have no metrics
-    CompleteReport complete_report;  // may be empty
+    CollectMetrics metrics;
+    CompleteReport complete_report;
     NodeId self;
     store::Engine* engine = nullptr;
     RequestPath* path = nullptr;
