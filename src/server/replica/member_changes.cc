@@ -27,8 +27,8 @@ ClusterView MemberChanges::View() const {
   }
   for (const NodeId id : view.membership.All()) {
     if (id == core_->id() || core_->IsCaughtUp(id)) view.caught_up.insert(id);
+    if (id != core_->id() && !judge_->IsFit(id)) view.unfit.insert(id);
   }
-  complete_view_(&view);
   return view;
 }
 

@@ -5,10 +5,10 @@
 #include <deque>
 #include <functional>
 #include <optional>
-#include <utility>
 
 #include "common/status.h"
 #include "raft/core.h"
+#include "server/health/health_judge.h"
 #include "server/replica/member_rules.h"
 
 namespace raftkv::server {
@@ -27,10 +27,8 @@ class MemberChanges {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // Creates an empty queue of changes. `core` must outlive this object. `complete_view` adds what the
-  // core does not know.
-  MemberChanges(raft::Core* core, std::function<void(ClusterView*)> complete_view)
-      : core_(core), complete_view_(std::move(complete_view)) {}
+  // Creates an empty queue of changes. Both arguments must outlive this object.
+  MemberChanges(raft::Core* core, const HealthJudge* judge) : core_(core), judge_(judge) {}
 
   // Call it only while this node leads.
   ClusterView View() const;
@@ -67,7 +65,7 @@ class MemberChanges {
   void StartWaiting();
 
   raft::Core* const core_;
-  const std::function<void(ClusterView*)> complete_view_;
+  const HealthJudge* const judge_;
   std::deque<Change> waiting_;
   std::optional<Change> under_way_;
   std::deque<Unapplied> unapplied_;  // by index

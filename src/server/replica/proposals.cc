@@ -36,31 +36,25 @@ void Proposals::AnswerCommitted(const raft::Core& core) {
   });
 }
 
-void Proposals::Expire(std::chrono::steady_clock::time_point now) {
+void Proposals::FailIf(const auto& has_failed, const Status& status) {
   for (Proposed& proposed : proposed_) {
-    if (proposed.deadline <= now) failures_->Fail(proposed.done, OutcomeUnknown(ErrTimeout()));
+    if (has_failed(proposed)) failures_->Fail(proposed.done, status);
   }
-  ForgetAnswered();
+  std::erase_if(proposed_, [](const Proposed& proposed) { return !proposed.done; });
+}
+
+void Proposals::Expire(std::chrono::steady_clock::time_point now) {
+  FailIf([now](const Proposed& each) { return each.deadline <= now; },
+         OutcomeUnknown(ErrTimeout()));
 }
 
 void Proposals::FailDropped(const std::vector<LogPosition>& dropped) {
-  for (const LogPosition& position : dropped) {
-    for (Proposed& proposed : proposed_) {
-      if (proposed.position == position) failures_->Fail(proposed.done, ErrDropped());
-    }
-  }
-  ForgetAnswered();
+  FailIf([&](const Proposed& each) { return std::ranges::contains(dropped, each.position); },
+         ErrDropped());
 }
 
 void Proposals::FailUpTo(Index last, const Status& status) {
-  for (Proposed& proposed : proposed_) {
-    if (proposed.position.index <= last) failures_->Fail(proposed.done, status);
-  }
-  ForgetAnswered();
-}
-
-void Proposals::ForgetAnswered() {
-  std::erase_if(proposed_, [](const Proposed& proposed) { return !proposed.done; });
+  FailIf([last](const Proposed& each) { return each.position.index <= last; }, status);
 }
 
 }  // namespace raftkv::server

@@ -36,7 +36,8 @@ class Proposals {
     std::chrono::steady_clock::time_point deadline;
   };
 
-  void ForgetAnswered();
+  // Also forgets all writes that have their response.
+  void FailIf(const auto& has_failed, const Status& status);
 
   WriteFailures* const failures_;
   std::deque<Proposed> proposed_;

@@ -22,8 +22,7 @@ Replica::Replica(const ReplicaOptions& options, std::unique_ptr<raft::Core> core
       backlog_(last_at_start_.index, log),
       rounds_(options.round_spacing_max),
       pacer_(core_->id(), options.batch_delay),
-      succession_(core_.get(), options.tick, options.election_ticks),
-      member_changes_(core_.get(), std::bind_front(&Replica::CompleteView, this)) {}
+      succession_(core_.get(), options.tick, options.election_ticks) {}
 
 void Replica::Start(Time now) {
   next_tick_ = now + options_.tick;
@@ -254,7 +253,7 @@ void Replica::ProposeWrites(uint64_t time_ms) {
       }
       waiting_writes_.pop_front();
     }
-    if (first.ok()) entries_proposed_ += payloads.size();
+    if (first.ok()) counts_.proposals += payloads.size();
   }
 }
 
@@ -289,7 +288,7 @@ void Replica::CarryOutAll(Time now) {
 void Replica::CarryOut(raft::Output output, Time now) {
   io_->OnOutput(output);
   if (output.contradiction) {
-    ++contradictions_;
+    ++counts_.contradictions;
     LogEvent(EventKind::kAlarm, LogLevel::kError,
              "node {:x} calls in term {}, but {}. Some members have come back from old copies of "
              "their data, so "
@@ -308,7 +307,7 @@ void Replica::CarryOut(raft::Output output, Time now) {
   SendIfDue(now);
   if (output.append) {
     for (const raft::Message& message : output.append->after_sync) pacer_.OnPromised(message);
-    if (output.append->cut) ++log_cuts_;
+    if (output.append->cut) ++counts_.log_cuts;
     io_->Append(*std::move(output.append));
   }
   if (output.membership) membership_.OnInForce(*output.membership);
@@ -369,6 +368,7 @@ void Replica::ApplyNow() {
 
 ReplicaStatus Replica::status() const {
   ReplicaStatus status;
+  static_cast<ReplicaCounts&>(status) = counts_;
   status.role = core_->role();
   status.term = core_->term();
   status.leader =
@@ -380,8 +380,6 @@ ReplicaStatus Replica::status() const {
   status.last_term = core_->log().last_position().term;
   status.durable = core_->durable_index();
   status.held_by_all = core_->held_by_all();
-  status.leader_changes = leader_changes_;
-  status.proposals = entries_proposed_;
   status.proposals_failed = failures_.count();
   status.proposals_pending = proposals_.size() + forwards_.size() + parked_writes_.size();
   status.forwarded = forwards_.sent();
@@ -389,17 +387,13 @@ ReplicaStatus Replica::status() const {
   status.peers = core_->Peers();
   status.membership = membership_.in_force();
   status.lost_acknowledged = core_->acknowledged().lost();
-  status.log_cuts = log_cuts_;
-  status.snapshots_installed = snapshots_installed_;
-  status.hand_overs = hand_overs_;
   status.unheard_members = judge_.UnheardMembers();
   status.lineage = core_->outline().lineage;
   status.is_contradicted = core_->is_contradicted();
-  status.contradictions = contradictions_;
   status.standbys = standbys_;
   status.term_times = term_times_;
   status.clock = cluster_clock_;
-  status.apply_lag = options_.tick * static_cast<int64_t>(backlog_.lag_ticks());
+  status.apply_lag = apply_lag();
   return status;
 }
 

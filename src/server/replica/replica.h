@@ -61,8 +61,18 @@ struct StandbyStatus {
   bool is_ready = false;  // to vote
 };
 
-// Holds a replica's current state, and counters since its start.
-struct ReplicaStatus {
+// Holds a replica's counters since its start.
+struct ReplicaCounts {
+  uint64_t leader_changes = 0;  // how often a new leader became known
+  uint64_t proposals = 0;       // entries this node proposed as leader
+  uint64_t log_cuts = 0;
+  uint64_t snapshots_installed = 0;
+  uint64_t hand_overs = 0;  // begun because this member was sick
+  uint64_t contradictions = 0;
+};
+
+// Adds its current state, and the counters of its parts.
+struct ReplicaStatus : ReplicaCounts {
   raft::Role role = raft::Role::kFollower;
   Term term;
   NodeId leader;
@@ -73,8 +83,6 @@ struct ReplicaStatus {
   Term last_term;
   Index durable;
   Index held_by_all;              // raft::Core::held_by_all
-  uint64_t leader_changes = 0;    // how often a new leader became known
-  uint64_t proposals = 0;         // entries this node proposed as leader
   uint64_t proposals_failed = 0;  // client writes that ended without an applied entry
   uint64_t proposals_pending = 0;
   uint64_t forwarded = 0;  // client writes sent to the leader
@@ -82,15 +90,11 @@ struct ReplicaStatus {
   std::vector<raft::PeerStatus> peers;
   std::shared_ptr<const Membership> membership;  // in force; never null after Start
   bool lost_acknowledged = false;  // the log lacks entries that this node acknowledged
-  uint64_t log_cuts = 0;
-  uint64_t snapshots_installed = 0;
-  uint64_t hand_overs = 0;  // begun because this member was sick
   std::vector<NodeId> unheard_members;
   store::ClusterClock clock;
   std::chrono::milliseconds apply_lag{0};  // Backlog::lag_ticks
   raft::Lineage lineage;
   bool is_contradicted = false;  // as in raft::Core
-  uint64_t contradictions = 0;
   // As of the last tick. Null unless this member leads and has standbys.
   std::shared_ptr<const std::vector<StandbyStatus>> standbys;
   TermTimes term_times;
@@ -130,7 +134,9 @@ class Replica {
   void TransferLeadership(LeadershipTransfer transfer);
   // Ends that exception, and forgets which preferred members have failed.
   void FollowPreferenceAgain() { preference_.Reset(); }
-  void ChangeMembers(ConfigChange change, ConfigDone done, Time deadline);
+  void ChangeMembers(ConfigChange change, ConfigDone done, Time deadline) {
+    member_changes_.Begin(std::move(change), std::move(done), deadline);
+  }
   // Deletes the log entries up to `index` (see raft::Core::CutLog).
   void CutLog(Index index) { core_->CutLog(index); }
   // From Hold::kCampaign on, the member votes only for a log that reaches `needed`.
@@ -230,6 +236,7 @@ class Replica {
     return log_room_.IsTooLarge(command.size(), core_->log().held_bytes());
   }
   void ExpireRequests(Time now);
+  Millis apply_lag() const { return options_.tick * static_cast<int64_t>(backlog_.lag_ticks()); }
 
   // In replica_forwards.cc.
   void ForwardWrites(NodeId leader);
@@ -259,7 +266,6 @@ class Replica {
   void HandOverIfLeading();
 
   // In replica_sites.cc.
-  void CompleteView(ClusterView* view) const;
   void FollowPreference();
   void AskToLead(const LeadershipTransfer& transfer);
   void MeasureStandbys();
@@ -282,7 +288,6 @@ class Replica {
   bool asks_leader_ = false;  // whether it serves
   bool is_withheld_ = options_.awaits_backup || core_->is_contradicted();
   Index commit_of_voters_;  // the highest that one has reported
-  uint64_t contradictions_ = 0;
   uint64_t ticks_without_leader_ = 0;
   std::vector<ReplicaRead> replay_waiters_;
   std::vector<ReplicaRead> leader_waiters_;
@@ -312,20 +317,16 @@ class Replica {
   Forwards forwards_{core_.get(), &failures_};
   PendingReads reads_{core_.get()};
 
+  HealthJudge judge_{core_->id(), options_.tick, (options_.tick * options_.election_ticks)};
   std::vector<LeadershipTransfer> transfers_;
-  MemberChanges member_changes_;
+  MemberChanges member_changes_{core_.get(), &judge_};
   MembershipNotices membership_{core_.get(), io_};
 
-  HealthJudge judge_{core_->id(), options_.tick, (options_.tick * options_.election_ticks)};
   LeaderPreference preference_{core_->id(), judge_.limits()};
   CommitTimes commit_times_;
   std::shared_ptr<const std::vector<StandbyStatus>> standbys_;
-  uint64_t hand_overs_ = 0;
-  uint64_t log_cuts_ = 0;
-  uint64_t snapshots_installed_ = 0;
-  uint64_t leader_changes_ = 0;
   LogRoom log_room_{options_.memory};
-  uint64_t entries_proposed_ = 0;
+  ReplicaCounts counts_;
 };
 
 }  // namespace raftkv::server

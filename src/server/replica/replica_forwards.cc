@@ -78,7 +78,7 @@ void Replica::ProposeForwarded(ForwardedHere forwarded, std::optional<uint64_t> 
     return;
   }
   pacer_.OnForwarded(from, first->index + (payloads.size() - 1));
-  entries_proposed_ += payloads.size();
+  counts_.proposals += payloads.size();
 }
 
 void Replica::OnForwardRefused(Term bound_to, const std::vector<uint64_t>& request_ids,

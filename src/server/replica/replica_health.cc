@@ -14,7 +14,7 @@ void Replica::JudgeHealth() {
                           .installs_snapshot = core_->installing().has_value(),
                           .work = io_->SampleWork(),
                           .is_contradicted = core_->is_contradicted(),
-                          .apply_lag = options_.tick * static_cast<int64_t>(backlog_.lag_ticks())};
+                          .apply_lag = apply_lag()};
   for (const auto& [to, note] : judge_.Tick(facts)) io_->SendHealthNote(to, note);
   const Health health = judge_.health();
   if (health != before) {
@@ -35,7 +35,7 @@ void Replica::HandOverIfLeading() {
   if (core_->role() != raft::Role::kLeader || !core_->transfer_target().none()) return;
   const NodeId successor = judge_.TakeSuccessor(core_->Peers());
   if (successor.none() || !core_->TransferLeadership(successor).ok()) return;
-  ++hand_overs_;
+  ++counts_.hand_overs;
   LogEvent(EventKind::kElection, LogLevel::kWarning,
            "handing leadership to {:x}, because this member is {}", successor.value(),
            NameOf(judge_.health().state));

@@ -15,7 +15,7 @@ void Replica::CarryOutRole(const raft::RoleChange& change) {
   if (const std::string told = election_story_.Tell(core_->id(), change); !told.empty())
     RecordEvent(EventKind::kElection, change.leader.none() ? LogLevel::kWarning : LogLevel::kInfo,
                 told);
-  if (change.leader != leader_ && !change.leader.none()) ++leader_changes_;
+  if (change.leader != leader_ && !change.leader.none()) ++counts_.leader_changes;
   leader_ = change.leader;
   if (!leader_.none()) {
     last_led_ = change;
@@ -71,7 +71,7 @@ bool Replica::OnSnapshotReady(NodeId from, Term term, raft::SnapshotMeta snapsho
 void Replica::CarryOutInstall(const raft::SnapshotMeta& snapshot) {
   LogEvent(EventKind::kRepair, LogLevel::kInfo, "installing a snapshot index={} term={} staged={}",
            snapshot.last.index.value(), snapshot.last.term.value(), snapshot.id);
-  ++snapshots_installed_;
+  ++counts_.snapshots_installed;
   // The snapshot may hold these writes, but not their answers. Of those that were sent to the
   // leader it is not even known whether they are in it or come after it.
   const Status unknown = OutcomeUnknown(ErrTimeoutLeaderFail());
@@ -79,10 +79,6 @@ void Replica::CarryOutInstall(const raft::SnapshotMeta& snapshot) {
   forwards_.FailAll(unknown);
   ApplyNow();
   io_->Install(snapshot);
-}
-
-void Replica::ChangeMembers(ConfigChange change, ConfigDone done, Time deadline) {
-  member_changes_.Begin(std::move(change), std::move(done), deadline);
 }
 
 }  // namespace raftkv::server

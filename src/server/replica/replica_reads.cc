@@ -31,7 +31,7 @@ bool Replica::HasAppliedEnough(ReadNeeds needs, Index applied) const {
 // All members apply a large entry at the same time. If that failed their probes, a load balancer
 // would drop them all, and their clients' renewals with them.
 bool Replica::IsOnlyBusy() const {
-  const auto lag = options_.tick * static_cast<int64_t>(backlog_.lag_ticks());
+  const auto lag = apply_lag();
   return lag >= options_.tick && lag < judge_.limits().busy_max && !judge_.is_catching_up() &&
          judge_.health() == Health();
 }

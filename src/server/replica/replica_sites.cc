@@ -9,12 +9,6 @@
 
 namespace raftkv::server {
 
-void Replica::CompleteView(ClusterView* view) const {
-  for (const NodeId id : view->membership.All()) {
-    if (id != core_->id() && !judge_.IsFit(id)) view->unfit.insert(id);
-  }
-}
-
 void Replica::FollowPreference() {
   const Membership& members = core_->membership();
   preference_.Tick(members, core_->leader(), [this](NodeId id) { return judge_.IsFit(id); });
