@@ -17,7 +17,7 @@
 namespace raftkv::server {
 
 // Implements the server's end of a bidirectional stream.
-template <typename Request, typename Response>
+template <typename Request, typename Response, typename Context = grpc::ServerContext>
 class ServerStream {
  public:
   explicit ServerStream(OpenCalls* open) : open_(open) { open_->Add(); }
@@ -30,7 +30,7 @@ class ServerStream {
     request(&context_, &stream_, static_cast<void*>(Begin(&accept_)));
   }
 
-  grpc::ServerContext& context() { return context_; }
+  Context& context() { return context_; }
 
   void StartRead(Request* request) { stream_.Read(request, Begin(&read_)); }
   void StartWrite(const Response* response) { stream_.Write(*response, Begin(&write_)); }
@@ -42,8 +42,8 @@ class ServerStream {
 
  protected:
   virtual void OnCalled() = 0;
-  virtual void OnReadDone(bool ok) = 0;
-  virtual void OnWriteDone(bool ok) = 0;
+  virtual void OnReadDone(bool /*ok*/) {}
+  virtual void OnWriteDone(bool /*ok*/) {}
   // Reports that the stream has ended. This is the last callback, and may destroy the stream.
   virtual void OnDone() = 0;
 
@@ -84,7 +84,7 @@ class ServerStream {
   Operation read_{this};
   Operation write_{this};
   Operation finish_{this};
-  grpc::ServerContext context_;
+  Context context_;
   grpc::ServerAsyncReaderWriter<Response, Request> stream_{&context_};
 };
 

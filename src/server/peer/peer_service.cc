@@ -24,29 +24,24 @@ constexpr size_t kBatchBytesMax = 1 << 30;
 constexpr int32_t kRaftStreamWindow = 32 << 20;
 
 // Refuses one call of a method that the peer port does not have. It owns itself, as UnaryCall does.
-class StrayCall final : public Tag {
+class StrayCall final
+    : public ServerStream<grpc::ByteBuffer, grpc::ByteBuffer, grpc::GenericServerContext> {
  public:
   static void Expect(grpc::AsyncGenericService* service, GrpcLoop* loop) {
-    auto* const call = new StrayCall(service, loop);
-    call->Given();
-    service->RequestCall(&call->context_, &call->stream_, loop->queue(), loop->queue(), call);
-  }
-
-  void Proceed(bool ok) override {
-    if (std::exchange(is_refused_, true) || !ok) {
-      delete this;
-      return;
-    }
-    Expect(service_, loop_);
-    Given();
-    stream_.Finish(Refusal(context_.method()), this);
+    (new StrayCall(service, loop))->Accept([=](auto* call, auto* stream, void* tag) {
+      service->RequestCall(call, stream, loop->queue(), loop->queue(), tag);
+    });
   }
 
  private:
-  StrayCall(grpc::AsyncGenericService* service, GrpcLoop* loop) : service_(service), loop_(loop) {
-    loop_->open()->Add();
+  StrayCall(grpc::AsyncGenericService* service, GrpcLoop* loop)
+      : ServerStream(loop->open()), service_(service), loop_(loop) {}
+
+  void OnCalled() override {
+    Expect(service_, loop_);
+    Finish(Refusal(context().method()));
   }
-  ~StrayCall() override { loop_->open()->Remove(); }
+  void OnDone() override { delete this; }
 
   // Newer members rely on UNIMPLEMENTED, but clients would take it for the sign of an old server.
   static grpc::Status Refusal(const std::string& method) {
@@ -61,9 +56,6 @@ class StrayCall final : public Tag {
 
   grpc::AsyncGenericService* const service_;
   GrpcLoop* const loop_;
-  grpc::GenericServerContext context_;
-  grpc::GenericServerAsyncReaderWriter stream_{&context_};
-  bool is_refused_ = false;
 };
 
 }  // namespace
@@ -116,8 +108,6 @@ class PeerService::Reader final : public ServerStream<peer::v1::FrameBatch, peer
     std::lock_guard lock(mutex_);
     if (!finished_) StartRead(&batch_);
   }
-
-  void OnWriteDone(bool) override {}
 
   void OnDone() override {
     const std::shared_ptr<Reader> self = std::move(self_);
