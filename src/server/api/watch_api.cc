@@ -31,10 +31,12 @@ class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
       api_->PostClose(this, {Code::kInternal, "raftkv: not a valid WatchRequest"});
     }
   }
-  void OnWritten() override { api_->loop_.OnWritten(this); }
+  void OnWritten() override {
+    api_->loop_.Post([this] { api_->hub().OnWritten(this); });
+  }
   void OnCancelled() override { api_->PostClose(this, {Code::kCancelled, "the client has gone"}); }
   void OnDone() override {
-    api_->loop_.Post([this](WatchHub*) { api_->Forget(this); });
+    api_->loop_.Post([this] { api_->Forget(this); });
   }
 
   // WatchClient
@@ -67,19 +69,11 @@ class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
 
 WatchApi::WatchApi(const Parts& parts, const WatchHubOptions& options,
                    std::chrono::milliseconds election_timeout)
-    : parts_(parts), loop_(options, election_timeout, parts.store, parts.readers, MakeHooks()) {}
-
-WatchLoopHooks WatchApi::MakeHooks() {
-  WatchLoopHooks hooks;
-  hooks.fill_header = [this](auto* header) { parts_.path->FillHeader(header); };
-  hooks.check_rights = [this](WatchHub* hub) { CheckRights(hub); };
-  hooks.close_unservable_streams = [this](WatchHub* hub) {
-    CloseUnservableStreams(hub);
-    // The hub also cancels watches by itself.
-    for (Client* client : clients_) client->SetWatches(hub->CountWatches(client));
-  };
-  return hooks;
-}
+    : parts_(parts),
+      loop_(options, election_timeout, parts.store, parts.readers,
+            {.fill_header = [this](auto* header) { parts_.path->FillHeader(header); },
+             .check_rights = [this] { CheckRights(); },
+             .close_unservable_streams = [this] { CloseUnservableStreams(); }}) {}
 
 void WatchApi::Watch(StreamCall* call) {
   Status status = parts_.path->CheckVoting();
@@ -94,48 +88,48 @@ void WatchApi::Watch(StreamCall* call) {
   }
   auto* client = new Client(this, call);  // destroyed when the call is done
   call->Serve(client);
-  loop_.Post([this, client](WatchHub* hub) {
+  loop_.Post([this, client] {
     clients_.insert(client);
-    hub->Open(client, client->context.requires_leader);
-    if (stopped_) hub->Close(client, ErrStopped());
+    hub().Open(client, client->context.requires_leader);
+    if (stopped_) hub().Close(client, ErrStopped());
   });
 }
 
 void WatchApi::StopStreams() {
-  loop_.Post([this](WatchHub* hub) {
+  loop_.Post([this] {
     stopped_ = true;
-    hub->CloseAll(ErrStopped());
+    hub().CloseAll(ErrStopped());
   });
 }
 
 void WatchApi::EndStreamsThatRequireLeader() {
-  loop_.Post([this, health = parts_.path->health()](WatchHub* hub) {
-    hub->CloseThoseThatRequireLeader(ErrNoLeader());
+  loop_.Post([this, health = parts_.path->health()] {
+    hub().CloseThoseThatRequireLeader(ErrNoLeader());
     // A waiter that never learns that it has the lock would block all who queue behind it.
     for (Client* client : clients_) {
       if (health.is_stuck() && client->context.queue_step == QueueStep::kWait)
-        hub->Close(client, ErrorFor(health));
+        hub().Close(client, ErrorFor(health));
     }
   });
 }
 
 void WatchApi::PostRequest(Client* client, etcdserverpb::WatchRequest request,
                            std::optional<Status> caught_up) {
-  loop_.Post([this, client, request = std::move(request),
-              caught_up = std::move(caught_up)](WatchHub* hub) mutable {
-    HandleRequest(hub, client, std::move(request), caught_up);
-  });
+  loop_.Post(
+      [this, client, request = std::move(request), caught_up = std::move(caught_up)]() mutable {
+        HandleRequest(client, std::move(request), caught_up);
+      });
 }
 
 void WatchApi::PostClose(Client* client, Status status) {
-  loop_.Post([client, status = std::move(status)](WatchHub* hub) { hub->Close(client, status); });
+  loop_.Post([this, client, status = std::move(status)] { hub().Close(client, status); });
 }
 
 // --- The watch thread -------------------------------------------------------------------------
 
 // Checks the rights to new watches here, and not where the request arrives, so that only one thread
 // uses a client's state.
-void WatchApi::HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchRequest request,
+void WatchApi::HandleRequest(Client* client, etcdserverpb::WatchRequest request,
                              const std::optional<Status>& caught_up) {
   client->is_waiting = false;
   if (client->is_done) {
@@ -144,7 +138,7 @@ void WatchApi::HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchR
   }
   // A watch from "now" would otherwise get the events of the replay.
   if (parts_.path->IsStartingFor(client->context)) {
-    if (caught_up) return hub->Close(client, ErrCatchingUp());
+    if (caught_up) return hub().Close(client, ErrCatchingUp());
     client->is_waiting = true;
     parts_.path->AwaitStart(client->context, [this, client, request = std::move(request)](
                                                  const Status& status) mutable {
@@ -169,13 +163,13 @@ void WatchApi::HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchR
     }
     if (!refused.ok() && !caught_up->ok()) {
       // Clients retry after this error, but not after a refused watch or "no leader".
-      hub->Close(client, ErrCatchingUp());
+      hub().Close(client, ErrCatchingUp());
       return;
     }
     parts_.gate->Audit(client->spec, client->context, KeysOf(create), refused);
   }
-  hub->OnRequest(client, request, refused);
-  client->SetWatches(hub->CountWatches(client));
+  hub().OnRequest(client, request, refused);
+  client->SetWatches(hub().CountWatches(client));
 }
 
 void WatchApi::Forget(Client* client) {
@@ -184,18 +178,18 @@ void WatchApi::Forget(Client* client) {
   if (!client->is_waiting) delete client;
 }
 
-void WatchApi::CheckRights(WatchHub* hub) {
+void WatchApi::CheckRights() {
   const uint64_t stamp = parts_.store->auth_stamp();
   if (std::exchange(rights_stamp_, stamp) == stamp || stamp == 0) return;
   for (Client* client : clients_) {
     const auto rights = parts_.gate->RightsOf(&client->context);
     if (!rights.ok()) {
       // After this status, clients connect and log in again.
-      hub->Close(client, {Code::kUnavailable,
-                          "raftkv: log in again: the user's password has changed, or "
-                          "authentication was turned on or off"});
+      hub().Close(client, {Code::kUnavailable,
+                           "raftkv: log in again: the user's password has changed, or "
+                           "authentication was turned on or off"});
     } else if (*rights != nullptr && *rights != client->rights) {
-      hub->CancelForbidden(
+      hub().CancelForbidden(
           client,
           [&](const WatchedKeys& keys) {
             return (*rights)->reads.Covers(keys.key, keys.range_end());
@@ -206,15 +200,17 @@ void WatchApi::CheckRights(WatchHub* hub) {
   }
 }
 
-void WatchApi::CloseUnservableStreams(WatchHub* hub) {
+void WatchApi::CloseUnservableStreams() {
   if (leader_loss_.Tick(parts_.raft_loop->awaits_first_leader() || parts_.raft_loop->has_leader(),
                         parts_.raft_loop->leader_changes())) {
-    hub->CloseThoseThatRequireLeader(ErrNoLeader());
+    hub().CloseThoseThatRequireLeader(ErrNoLeader());
   }
   // Clients switch to another member only on kUnavailable.
   if (Status status = parts_.path->CheckReadable(); !status.ok()) {
-    hub->CloseAll({Code::kUnavailable, status.message()});
+    hub().CloseAll({Code::kUnavailable, status.message()});
   }
+  // The hub also cancels watches by itself.
+  for (Client* client : clients_) client->SetWatches(hub().CountWatches(client));
 }
 
 }  // namespace raftkv::server

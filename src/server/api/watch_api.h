@@ -48,7 +48,7 @@ class WatchApi final {
  private:
   class Client;
 
-  WatchLoopHooks MakeHooks();
+  WatchHub& hub() { return loop_.hub(); }
   // Hands a request to the watch thread. `caught_up` is set if this member would have refused the
   // request, and has caught up with the cluster to check again. It holds an error if the member could
   // not catch up.
@@ -57,12 +57,12 @@ class WatchApi final {
   void PostClose(Client* client, Status status);
 
   // These run on the watch thread.
-  void HandleRequest(WatchHub* hub, Client* client, etcdserverpb::WatchRequest request,
+  void HandleRequest(Client* client, etcdserverpb::WatchRequest request,
                      const std::optional<Status>& caught_up);
   void Forget(Client* client);
   // Cancels the watches of keys that their users may no longer read.
-  void CheckRights(WatchHub* hub);
-  void CloseUnservableStreams(WatchHub* hub);
+  void CheckRights();
+  void CloseUnservableStreams();
 
   const Parts parts_;
 

@@ -1,9 +1,5 @@
 #include "server/loop/lease_loop.h"
 
-#include <pthread.h>
-
-#include <algorithm>
-#include <limits>
 #include <utility>
 
 #include "common/etcd_errors.h"
@@ -14,25 +10,14 @@ namespace raftkv::server {
 
 LeaseLoop::LeaseLoop(const LeaseMemberOptions& options, store::KvStore* store, RaftAccess* raft,
                      LeaseLoopHooks hooks)
-    : options_(options),
+    : TurnThread("lease"),
+      options_(options),
       raft_(raft),
       hooks_(std::move(hooks)),
-      mailbox_(std::numeric_limits<size_t>::max()),
       member_(options, RandomId(), store, this) {
   store->SetLeaseObserver([this](std::vector<store::LeaseEvent> events) {
     Post([this, events = std::move(events)] { member_.OnEvents(events); });
   });
-}
-
-LeaseLoop::~LeaseLoop() { Stop(); }
-
-void LeaseLoop::Start() {
-  thread_ = std::thread([this] { Run(); });
-}
-
-void LeaseLoop::Stop() {
-  mailbox_.Close();
-  if (thread_.joinable()) thread_.join();
 }
 
 // --- Any thread -------------------------------------------------------------------------------
@@ -51,7 +36,7 @@ void LeaseLoop::OnRoleChange(const raft::RoleChange& change) {
 
 void LeaseLoop::OnBacklog(BacklogUpdate update) {
   // A lease command or a setting brings up to three updates, and waking the thread costs more than they do.
-  mailbox_.PushNote([this, update = std::move(update)] { member_.OnBacklog(update); });
+  PostNote([this, update = std::move(update)] { member_.OnBacklog(update); });
 }
 
 void LeaseLoop::OnFrame(NodeId from, peer::v1::Frame&& frame) {
@@ -65,38 +50,21 @@ void LeaseLoop::OnFrame(NodeId from, peer::v1::Frame&& frame) {
   });
 }
 
-LeaseStats LeaseLoop::stats() const {
-  std::lock_guard lock(stats_mutex_);
-  return stats_;
-}
-
 // --- The lease thread -------------------------------------------------------------------------
 
-void LeaseLoop::Run() {
-  pthread_setname_np(pthread_self(), "lease");
-  while (mailbox_.Drain(&mail_, next_step(), !member_.awaits_backlog())) TakeTurn();
-  member_.Stop();
-}
-
-void LeaseLoop::Step() {
-  if (mail_.empty() && mailbox_.Take(&mail_) && !mail_.empty()) return;
-  TakeTurn();
-}
-
-void LeaseLoop::TakeTurn() {
-  const Clock::time_point now = Clock::now();
+void LeaseLoop::BeginTurn(Clock::time_point now) {
   turn_began_ = now;
   member_.SetTime(now);
-  for (const Task& task : mail_) task();
-  mail_.clear();
+}
+
+LeaseStats LeaseLoop::EndTurn(Clock::time_point now) {
   if (now >= next_look_) {
     next_look_ = now + options_.election_timeout;
     hooks_.look_for_leader();
   }
   next_work_ = member_.Work();
   turn_began_ = Clock::time_point::max();
-  std::lock_guard lock(stats_mutex_);
-  stats_ = member_.stats();
+  return member_.stats();
 }
 
 void LeaseLoop::SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>& questions) {

@@ -2,21 +2,21 @@
 // and the other members.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
-#include <mutex>
 #include <string>
-#include <thread>
+#include <utility>
 #include <vector>
 
-#include "common/mailbox.h"
 #include "common/status.h"
 #include "common/types.h"
 #include "raft.pb.h"
 #include "server/lease/lease_member.h"
 #include "server/loop/raft_access.h"
+#include "server/loop/turn_thread.h"
 #include "store/kv_store.h"
 
 namespace raftkv::server {
@@ -31,26 +31,19 @@ struct LeaseLoopHooks {
   std::function<std::chrono::microseconds()> last_expiry_cost;  // as in LeaseIo
 };
 
-// Public methods are thread-safe and never block, except Stop.
-class LeaseLoop final : private LeaseIo {
+// Public methods are thread-safe and never block, except Stop, which ends all questions with
+// ErrStopped.
+class LeaseLoop final : public TurnThread<LeaseStats>, private LeaseIo {
  public:
-  using Clock = std::chrono::steady_clock;
   using Done = std::function<void(StatusOr<LeaseStanding>)>;
 
   // Creates the loop and sets the store's lease observer, so call it before anything is applied.
   // All pointers must outlive the loop.
   LeaseLoop(const LeaseMemberOptions& options, store::KvStore* store, RaftAccess* raft,
             LeaseLoopHooks hooks);
-  ~LeaseLoop() override;
+  ~LeaseLoop() override { Stop(); }
 
-  void Start();
-  // The simulator calls Step in place of Start: soon while there is mail, and at next_step() at the latest.
-  // One step takes the mail and the next handles it, because the rest of a node goes on in between.
-  void Step();
-  bool has_mail() const { return !mail_.empty() || mailbox_.size() > 0; }
-  Clock::time_point next_step() const { return std::min(next_work_, next_look_); }
-  // Ends all questions with ErrStopped. Idempotent.
-  void Stop();
+  Clock::time_point next_step() const override { return std::min(next_work_, next_look_); }
 
   // Gives a lease its full TTL again, whichever member leads. `done` is called exactly once, on any
   // thread, and must not block. It gets a TTL of 0 if there is no such lease, or a kUnavailable
@@ -65,19 +58,17 @@ class LeaseLoop final : private LeaseIo {
   void OnBacklog(BacklogUpdate update);
   void OnFrame(NodeId from, peer::v1::Frame&& frame);
 
-  LeaseStats stats() const;
   // Returns whether the lease thread has been in one turn for an election timeout.
   bool IsBlocked() const { return Clock::now() - options_.election_timeout > turn_began_.load(); }
 
  private:
-  using Task = std::function<void()>;
-
-  bool Post(Task task) { return mailbox_.Push(std::move(task)); }
   void Ask(int64_t id, bool renew, Done done);
 
-  // Runs the lease thread's loop.
-  void Run();
-  void TakeTurn();
+  // TurnThread
+  void BeginTurn(Clock::time_point now) override;
+  LeaseStats EndTurn(Clock::time_point now) override;
+  bool notes_may_wait() const override { return !member_.awaits_backlog(); }
+  void OnStopped() override { member_.Stop(); }
 
   // LeaseIo
   void SendQuestions(NodeId leader, const std::vector<LeaseRelay::Sent>& questions) override;
@@ -92,16 +83,11 @@ class LeaseLoop final : private LeaseIo {
   const LeaseMemberOptions options_;
   RaftAccess* const raft_;
   const LeaseLoopHooks hooks_;
-  Mailbox<Task> mailbox_;
   std::atomic<Clock::time_point> turn_began_{Clock::time_point::max()};  // max: between turns
-  // Only the lease thread uses these four.
-  std::vector<Task> mail_;
+  // Only the lease thread uses these three.
   LeaseMember member_;
   Clock::time_point next_work_;
   Clock::time_point next_look_;
-  mutable std::mutex stats_mutex_;
-  LeaseStats stats_;
-  std::thread thread_;  // last: it uses all of the above
 };
 
 }  // namespace raftkv::server
