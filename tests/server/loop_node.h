@@ -69,7 +69,7 @@ class LoopNode {
         [this](Index applied, uint64_t) { loop_->OnApplied(applied); });
     hooks.role_changed = [this, others = std::move(hooks.role_changed)](const auto& change) {
       lease_loop_->OnRoleChange(change);
-      if (others) others(change);
+      others(change);
     };
     raft::Options raft_options;
     raft_options.id = NodeId(1);

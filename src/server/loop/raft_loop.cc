@@ -159,9 +159,13 @@ void RaftLoop::OnPeerBatch(NodeId from, peer::v1::FrameBatch&& batch) {
   Post(PeerInput{from, std::move(batch)});
 }
 
-void RaftLoop::OnAppended(raft::AppendSeq seq) { PostCompletion(Appended{seq}, awaits_appended_); }
+void RaftLoop::OnAppended(raft::AppendSeq seq) {
+  PostCompletion([this, seq] { replica_.OnAppended(seq); }, awaits_appended_);
+}
 
-void RaftLoop::OnApplied(Index index) { PostCompletion(Applied{index}, awaits_applied_); }
+void RaftLoop::OnApplied(Index index) {
+  PostCompletion([this, index] { replica_.OnApplied(index, Clock::now()); }, awaits_applied_);
+}
 
 Health RaftLoop::HealthFromOutside() const {
   if (Clock::now() < verdict_expires_.load()) return health();
@@ -213,10 +217,6 @@ void RaftLoop::Handle(Mail&& mail) {
     replica_.Read(std::move(*read));
   } else if (auto* input = std::get_if<PeerInput>(&mail)) {
     HandlePeer(std::move(*input));
-  } else if (auto* appended = std::get_if<Appended>(&mail)) {
-    replica_.OnAppended(appended->seq);
-  } else if (auto* applied = std::get_if<Applied>(&mail)) {
-    replica_.OnApplied(applied->index, Clock::now());
   } else {
     std::get<Task>(mail)();
   }
@@ -245,7 +245,7 @@ void RaftLoop::HandlePeer(PeerInput&& input) {
       continue;
     }
     if (frame.has_lease_questions() || frame.has_lease_answers()) {
-      if (hooks_.lease_frame) hooks_.lease_frame(input.from, std::move(frame));
+      hooks_.lease_frame(input.from, std::move(frame));
       continue;
     }
     StatusOr<raft::Message> message = DecodeMessage(input.from, replica_.core().id(), &frame);
@@ -295,14 +295,6 @@ void RaftLoop::RefuseForward(NodeId to, Term bound_to, const std::vector<uint64_
   transport_->SendFrame(to, frame);
 }
 
-void RaftLoop::SendSnapshot(NodeId to, Term term, Index first_index) {
-  if (hooks_.snapshot_wanted) {
-    hooks_.snapshot_wanted(to, term, first_index);
-  } else {
-    replica_.OnSnapshotSent(to, Index());
-  }
-}
-
 void RaftLoop::Apply(store::ApplyBatch batch) {
   uint64_t bytes = 0;
   for (const Entry& entry : batch.entries) bytes += entry.bytes().size();
@@ -311,7 +303,7 @@ void RaftLoop::Apply(store::ApplyBatch batch) {
 }
 
 void RaftLoop::Install(const raft::SnapshotMeta& snapshot) {
-  if (hooks_.installing) hooks_.installing(snapshot);
+  hooks_.installing(snapshot);
   apply_loop_->SwitchTo(snapshot.id, snapshot.last.index);
 }
 
@@ -331,36 +323,24 @@ void RaftLoop::OnHealthChange(Health health) {
     FailWaitingWrites(/*fails_all=*/true, ErrorFor(health));
     apply_loop_->AbandonWaiters(OutcomeUnknown(ErrTimeout()));
   }
-  if (hooks_.health_changed) hooks_.health_changed(health);
-}
-
-void RaftLoop::OnBacklog(BacklogUpdate update) {
-  if (hooks_.backlog_changed) hooks_.backlog_changed(std::move(update));
+  hooks_.health_changed(health);
 }
 
 void RaftLoop::OnReplayed() {
   has_replayed_ = replica_.has_replayed();
-  if (hooks_.replayed) hooks_.replayed();
+  hooks_.replayed();
 }
 
 void RaftLoop::OnRoleChange(const raft::RoleChange& change) {
   has_leader_ = replica_.has_leader();
   awaits_first_leader_ = replica_.awaits_first_leader();
-  if (hooks_.role_changed) hooks_.role_changed(change);
+  hooks_.role_changed(change);
 }
 
 void RaftLoop::OnMembershipChange(const Membership& membership) {
   votes_ = membership.IsVoter(replica_.core().id());
   serves_clients_ = votes_ || membership.IsStandby(replica_.core().id());
-  if (hooks_.membership_changed) hooks_.membership_changed(membership);
-}
-
-void RaftLoop::OnMembershipCommitted(const Membership& membership) {
-  if (hooks_.membership_committed) hooks_.membership_committed(membership);
-}
-
-void RaftLoop::OnRemoved() {
-  if (hooks_.removed) hooks_.removed();
+  hooks_.membership_changed(membership);
 }
 
 }  // namespace raftkv::server

@@ -49,22 +49,22 @@ struct RaftLoopOptions {
   MemoryBudget* memory = StandaloneBudget();
 };
 
-// Holds functions that the loop calls on the raft thread. They must not block, and any may be
-// empty. ReplicaIo says when each is called.
+// Holds functions that the loop calls on the raft thread. They must not block. ReplicaIo
+// says when each is called.
 struct RaftLoopHooks {
-  std::function<void(const raft::RoleChange&)> role_changed;
-  std::function<void(const Membership&)> membership_changed;
-  std::function<void(const Membership&)> membership_committed;
-  // Sends a snapshot to a follower. Without this hook, followers get no snapshots.
-  std::function<void(NodeId to, Term term, Index first_index)> snapshot_wanted;
+  std::function<void(const raft::RoleChange&)> role_changed = [](const auto&) {};
+  std::function<void(const Membership&)> membership_changed = [](const auto&) {};
+  std::function<void(const Membership&)> membership_committed = [](const auto&) {};
+  // Sends a snapshot to a follower.
+  std::function<void(NodeId to, Term term, Index first_index)> snapshot_wanted = [](auto...) {};
   // Reports that a snapshot is about to replace the applied state.
-  std::function<void(const raft::SnapshotMeta&)> installing;
-  std::function<void(Health)> health_changed;
-  std::function<void()> removed;
+  std::function<void(const raft::SnapshotMeta&)> installing = [](const auto&) {};
+  std::function<void(Health)> health_changed = [](Health) {};
+  std::function<void()> removed = [] {};
   // Receives another member's questions or answers about leases.
-  std::function<void(NodeId from, peer::v1::Frame&&)> lease_frame;
-  std::function<void(BacklogUpdate)> backlog_changed;
-  std::function<void()> replayed;
+  std::function<void(NodeId from, peer::v1::Frame&&)> lease_frame = [](NodeId, auto&&) {};
+  std::function<void(BacklogUpdate)> backlog_changed = [](const auto&) {};
+  std::function<void()> replayed = [] {};
 };
 
 // Public methods are thread-safe and never block, except Stop.
@@ -154,20 +154,14 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
     NodeId from;
     peer::v1::FrameBatch batch;
   };
-  struct Appended {
-    raft::AppendSeq seq;
-  };
-  struct Applied {
-    Index index;
-  };
-  // Rare requests are posted as a Task. Frequent ones have their own types, to save an allocation.
+  // Requests that a Task would have to allocate for have their own types, if they are frequent.
   using Task = std::function<void()>;
-  using Mail = std::variant<ReplicaWrite, ReplicaRead, PeerInput, Appended, Applied, Task>;
+  using Mail = std::variant<ReplicaWrite, ReplicaRead, PeerInput, Task>;
 
   // Queues `mail` for the raft thread. Returns false and leaves `mail` untouched if the loop has
   // stopped. Thread-safe.
   bool Post(Mail&& mail);
-  // Queues an Appended or Applied, and wakes the loop only if it waits for one.
+  // Queues the news of an append or an apply, and wakes the loop only if it waits for that.
   void PostCompletion(Mail&& mail, const std::atomic<bool>& is_awaited);
   void Pass(ReplicaWrite&& write) override { mailbox_.TryPush(std::move(write)); }
   void Pass(ReplicaRead&& read) override;
@@ -185,7 +179,9 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
   bool Forward(NodeId leader, Term bound_to, std::vector<std::string> commands) override;
   void RefuseForward(NodeId to, Term bound_to, const std::vector<uint64_t>& request_ids,
                      ForwardRefusal reason) override;
-  void SendSnapshot(NodeId to, Term term, Index first_index) override;
+  void SendSnapshot(NodeId to, Term term, Index first_index) override {
+    hooks_.snapshot_wanted(to, term, first_index);
+  }
   void Append(raft::AppendTask task) override { log_writer_->Submit(std::move(task)); }
   void Apply(store::ApplyBatch batch) override;
   void Install(const raft::SnapshotMeta& snapshot) override;
@@ -195,12 +191,14 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
   WorkDelays SampleWork() override;
   void SendHealthNote(NodeId to, const HealthNote& note) override;
   void OnHealthChange(Health health) override;
-  void OnBacklog(BacklogUpdate update) override;
+  void OnBacklog(BacklogUpdate update) override { hooks_.backlog_changed(std::move(update)); }
   void OnReplayed() override;
   void OnRoleChange(const raft::RoleChange& change) override;
   void OnMembershipChange(const Membership& membership) override;
-  void OnMembershipCommitted(const Membership& membership) override;
-  void OnRemoved() override;
+  void OnMembershipCommitted(const Membership& membership) override {
+    hooks_.membership_committed(membership);
+  }
+  void OnRemoved() override { hooks_.removed(); }
 
   const RaftLoopOptions options_;
   Transport* const transport_;
