@@ -15,11 +15,6 @@ namespace raftkv::server {
 class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
  public:
   Client(WatchApi* api, StreamCall* call) : api_(api), call_(call), context(call->context) {}
-  ~Client() override { SetWatches(0); }
-
-  void SetWatches(size_t watches) {
-    counts_->watches += watches - std::exchange(watches_, watches);
-  }
 
   // StreamCall::Handler
   void OnRead(bool ok) override {
@@ -36,7 +31,10 @@ class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
   }
   void OnCancelled() override { api_->PostClose(this, {Code::kCancelled, "the client has gone"}); }
   void OnDone() override {
-    api_->loop_.Post([this] { api_->Forget(this); });
+    api_->loop_.Post([this] {
+      is_done = true;
+      if (!is_waiting) delete this;
+    });
   }
 
   // WatchClient
@@ -48,13 +46,13 @@ class WatchApi::Client final : public StreamCall::Handler, public WatchClient {
   void Finish(const Status& status) override { call_->Finish(status); }
   bool CopiesEvents() const override { return dynamic_cast<LocalStream*>(call_) != nullptr; }
   Holder holder() const override { return context.holder(); }
+  void CountWatches(int change) override { counts_->watches += static_cast<uint64_t>(change); }
 
  private:
   WatchApi* const api_;
   StreamCall* const call_;
   const std::shared_ptr<ClientCounts> counts_ =
       api_->parts_.recorder->CountsOf(SenderOf(call_->context));
-  size_t watches_ = 0;  // that are in those counts
 
  public:
   // Used by the hub's thread only.
@@ -89,7 +87,6 @@ void WatchApi::Watch(StreamCall* call) {
   auto* client = new Client(this, call);  // destroyed when the call is done
   call->Serve(client);
   loop_.Post([this, client] {
-    clients_.insert(client);
     hub().Open(client, client->context.requires_leader);
     if (stopped_) hub().Close(client, ErrStopped());
   });
@@ -106,8 +103,8 @@ void WatchApi::EndStreamsThatRequireLeader() {
   loop_.Post([this, health = parts_.path->health()] {
     hub().CloseThoseThatRequireLeader(ErrNoLeader());
     // A waiter that never learns that it has the lock would block all who queue behind it.
-    for (Client* client : clients_) {
-      if (health.is_stuck() && client->context.queue_step == QueueStep::kWait)
+    for (WatchClient* client : hub().Clients()) {
+      if (health.is_stuck() && static_cast<Client*>(client)->context.queue_step == QueueStep::kWait)
         hub().Close(client, ErrorFor(health));
     }
   });
@@ -133,7 +130,7 @@ void WatchApi::HandleRequest(Client* client, etcdserverpb::WatchRequest request,
                              const std::optional<Status>& caught_up) {
   client->is_waiting = false;
   if (client->is_done) {
-    Forget(client);
+    delete client;
     return;
   }
   // A watch from "now" would otherwise get the events of the replay.
@@ -169,19 +166,13 @@ void WatchApi::HandleRequest(Client* client, etcdserverpb::WatchRequest request,
     parts_.gate->Audit(client->spec, client->context, KeysOf(create), refused);
   }
   hub().OnRequest(client, request, refused);
-  client->SetWatches(hub().CountWatches(client));
-}
-
-void WatchApi::Forget(Client* client) {
-  client->is_done = true;
-  clients_.erase(client);
-  if (!client->is_waiting) delete client;
 }
 
 void WatchApi::CheckRights() {
   const uint64_t stamp = parts_.store->auth_stamp();
   if (std::exchange(rights_stamp_, stamp) == stamp || stamp == 0) return;
-  for (Client* client : clients_) {
+  for (WatchClient* each : hub().Clients()) {
+    auto* const client = static_cast<Client*>(each);
     const auto rights = parts_.gate->RightsOf(&client->context);
     if (!rights.ok()) {
       // After this status, clients connect and log in again.
@@ -209,8 +200,6 @@ void WatchApi::CloseUnservableStreams() {
   if (Status status = parts_.path->CheckReadable(); !status.ok()) {
     hub().CloseAll({Code::kUnavailable, status.message()});
   }
-  // The hub also cancels watches by itself.
-  for (Client* client : clients_) client->SetWatches(hub().CountWatches(client));
 }
 
 }  // namespace raftkv::server

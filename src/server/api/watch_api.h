@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
-#include <unordered_set>
 
 #include "common/worker_pool.h"
 #include "rpc.pb.h"
@@ -59,7 +58,6 @@ class WatchApi final {
   // These run on the watch thread.
   void HandleRequest(Client* client, etcdserverpb::WatchRequest request,
                      const std::optional<Status>& caught_up);
-  void Forget(Client* client);
   // Cancels the watches of keys that their users may no longer read.
   void CheckRights();
   void CloseUnservableStreams();
@@ -69,7 +67,6 @@ class WatchApi final {
   // Used by the watch thread only.
   LeaderLoss leader_loss_;
   bool stopped_ = false;
-  std::unordered_set<Client*> clients_;
   uint64_t rights_stamp_ = 0;  // KvStore::auth_stamp() when the rights were last checked
 
   WatchLoop loop_;  // last: its thread uses all of the above

@@ -56,8 +56,6 @@ class WatchLoop final : public TurnThread<WatchStats>,
   WatchStats EndTurn(Clock::time_point now) override;
 
   // WatchIo
-  int64_t Revision() override { return store_->revision(); }
-  int64_t CompactRevision() override { return store_->compact_revision(); }
   void WantChanges(bool want) override { want_changes_.store(want); }
   void FillHeader(etcdserverpb::ResponseHeader* header) override { hooks_.fill_header(header); }
   bool UseVersionInMemory(std::string_view key, store::Revision revision,

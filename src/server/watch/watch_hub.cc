@@ -1,6 +1,7 @@
 #include "server/watch/watch_hub.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "common/etcd_errors.h"
 #include "common/mutation.h"
@@ -28,6 +29,7 @@ WatchedKeys KeysOfWatch(const Watch& watch) {
 WatchHub::WatchHub(const WatchHubOptions& options, const store::KvStore* store, WatchIo* io,
                    Rng rng)
     : options_(options),
+      store_(store),
       io_(io),
       rng_(rng),
       memory_(options.limits.events_bytes_max, options.limits.stream_bytes_max,
@@ -56,6 +58,10 @@ std::vector<WatchStream*> WatchHub::Streams() const {
   for (const auto& [client, stream] : streams_) streams.push_back(stream.get());
   std::ranges::sort(streams, {}, &WatchStream::number);
   return streams;
+}
+
+std::vector<WatchClient*> WatchHub::Clients() const {
+  return Streams() | std::views::transform(&WatchStream::client) | std::ranges::to<std::vector>();
 }
 
 void WatchHub::Touch(WatchStream* stream) {
@@ -127,7 +133,7 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
   // First, so that every later revision comes with its changes.
   io_->WantChanges(true);
   held_history_->KeepAfter(0, now_);  // until the end of the turn
-  const int64_t revision = io_->Revision();
+  const int64_t revision = store_->revision();
   // Without watches the store has reported nothing.
   if (watches_ == 0 && revision > head_) OnUnknownChanges(revision);
   etcdserverpb::WatchResponse response;
@@ -165,6 +171,7 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
   }
   Watch& watch = stream->watches[id];
   ++watches_;
+  stream->client()->CountWatches(1);
   watch.key_bytes = static_cast<uint32_t>(key_bytes);
   watch.stream = stream;
   watch.id = id;
@@ -194,7 +201,7 @@ void WatchHub::Cancel(WatchStream* stream, int64_t id, const std::string& reason
   if (it == stream->watches.end()) return;
   Remove(&it->second);
   etcdserverpb::WatchResponse response;
-  response.mutable_header()->set_revision(io_->Revision());
+  response.mutable_header()->set_revision(store_->revision());
   response.set_watch_id(id);
   response.set_canceled(true);
   response.set_cancel_reason(reason);
@@ -235,6 +242,7 @@ void WatchHub::Remove(Watch* watch) {
 
 void WatchHub::Forget(Watch* watch) {
   --watches_;
+  watch->stream->client()->CountWatches(-1);
   room_.RemoveWatch(watch->stream->holder, watch->key_bytes);
   if (watch == retrying_) retrying_ = nullptr;
   auto node = std::exchange(watch->stream, nullptr)->watches.extract(watch->id);
@@ -253,7 +261,7 @@ void WatchHub::AnswerProgress(WatchStream* stream) {
   const auto served = [this](const auto& entry) { return IsServed(entry.second); };
   if (stream->watches.empty() || !std::ranges::all_of(stream->watches, served)) return;
   etcdserverpb::WatchResponse response;
-  response.mutable_header()->set_revision(Mutated(Mutation::kProgressAhead) ? io_->Revision()
+  response.mutable_header()->set_revision(Mutated(Mutation::kProgressAhead) ? store_->revision()
                                                                             : head_);
   response.set_watch_id(-1);
   stream->Answer(std::move(response));

@@ -50,10 +50,6 @@ namespace raftkv::server {
 class WatchIo {
  public:
   virtual ~WatchIo() = default;
-  // Returns the newest revision that can be read.
-  virtual int64_t Revision() = 0;
-  // Returns the revision of the newest compaction; 0 if there was none.
-  virtual int64_t CompactRevision() = 0;
   // Says whether the store should report keys and values with new revisions.
   virtual void WantChanges(bool want) = 0;
   // Sets all of the header but the revision.
@@ -109,8 +105,8 @@ class WatchHub {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // Creates a hub, before `store` reports any change. Only the threads that send large revisions
-  // read `store`; the hub goes through `io`. Both must outlive the hub.
+  // Creates a hub, before `store` reports any change. The hub asks `store` only for its
+  // revisions, and reads through `io`. Both must outlive the hub.
   WatchHub(const WatchHubOptions& options, const store::KvStore* store, WatchIo* io, Rng rng);
   ~WatchHub();
 
@@ -144,10 +140,8 @@ class WatchHub {
   Clock::time_point NextDeadline() const;
 
   WatchStats stats() const;
-  size_t CountWatches(WatchClient* client) {
-    const WatchStream* const stream = Find(client);
-    return stream == nullptr ? 0 : stream->watches.size();
-  }
+  // Returns the clients of all open streams, the oldest first.
+  std::vector<WatchClient*> Clients() const;
 
  private:
   using Progress = std::set<std::pair<Clock::time_point, WatchStream*>, ByKeyAndNumber>;
@@ -220,6 +214,7 @@ class WatchHub {
   Clock::time_point NextStep() const;
 
   const WatchHubOptions options_;
+  const store::KvStore* const store_;
   WatchIo* const io_;
   Rng rng_;
   Clock::time_point now_;

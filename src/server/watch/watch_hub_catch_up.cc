@@ -19,7 +19,7 @@ constexpr size_t kAheadBytesMax = 16 << 20;  // for both lanes that read ahead
 // Makes a watch live if it has missed nothing. Otherwise it waits for the pass of its lane.
 void WatchHub::Resume(Watch* watch, Cause cause) {
   // Even if the changes are still in memory, the versions that they replaced are not.
-  if (const int64_t compacted = io_->CompactRevision(); watch->next < compacted) {
+  if (const int64_t compacted = store_->compact_revision(); watch->next < compacted) {
     if (Mutated(Mutation::kCompactionSkipped)) {
       watch->next = compacted;
     } else if (watch->next <= head_ &&
@@ -113,7 +113,7 @@ void WatchHub::StepPasses() {
 bool WatchHub::IsInMemory(const HistoryPass& pass) const {
   const int64_t next = pass.NextRevision();
   if (pass.NeedsStore() || next < recent_first_) return false;
-  const int64_t compacted = io_->CompactRevision();
+  const int64_t compacted = store_->compact_revision();
   return next > compacted || (next == compacted && !held_history_->Find(next));
 }
 

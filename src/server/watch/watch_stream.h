@@ -38,6 +38,8 @@ class WatchClient {
   virtual bool CopiesEvents() const { return false; }
   // Returns whose share the stream and its watches use.
   virtual Holder holder() const { return {}; }
+  // Reports that the stream has got a watch (1), or lost one (-1).
+  virtual void CountWatches(int /*change*/) {}
 };
 
 struct WatchLimits {

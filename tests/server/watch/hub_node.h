@@ -66,8 +66,6 @@ class HubNode : public WatchIo, public store::ChangeObserver {
     node.store().SetObserver(this);
   }
 
-  int64_t Revision() override { return node.store().revision(); }
-  int64_t CompactRevision() override { return node.store().compact_revision(); }
   void WantChanges(bool want) override { wants_changes = want; }
   void FillHeader(etcdserverpb::ResponseHeader* header) override { header->set_member_id(7); }
   bool UseVersionInMemory(std::string_view key, store::Revision revision,
