@@ -90,23 +90,22 @@ size_t EncodedEventBytes(const store::Change& change, const store::KeyVersion* r
   return NestedBytes(EventBytes(change, replaced));
 }
 
-EncodedEvents& EventEncoder::For(const Watch& watch) {
-  const size_t filter = watch.no_puts ? 2 : (watch.no_deletes ? 1 : 0);
-  EncodedEvents& events = encoded_[2 * filter + (watch.wants_replaced ? 1 : 0)];
+EncodedEvents& EventEncoder::For(WatchKind kind) {
+  const size_t filter = kind.no_puts ? 2 : (kind.no_deletes ? 1 : 0);
+  EncodedEvents& events = encoded_[2 * filter + (kind.with_replaced ? 1 : 0)];
   if (events.piece_count == 0 && !events.needs_disk) {
-    events.with_replaced = watch.wants_replaced;
-    Encode(WantedBy(watch), &events);
+    events.with_replaced = kind.with_replaced;
+    Encode(WantedBy(kind), &events);
   }
   return events;
 }
 
-SharedPieces::Changes EventEncoder::WantedBy(const Watch& watch) {
-  if (!watch.no_puts && !watch.no_deletes) return changes_;
-  std::vector<const store::Change*>& wanted = filtered_[watch.no_puts ? 1 : 0];
+SharedPieces::Changes EventEncoder::WantedBy(WatchKind kind) {
+  if (!kind.no_puts && !kind.no_deletes) return changes_;
+  std::vector<const store::Change*>& wanted = filtered_[kind.no_puts ? 1 : 0];
   if (wanted.empty()) {
-    std::ranges::copy_if(changes_, std::back_inserter(wanted), [&](const store::Change* change) {
-      return watch.Wants(change->version.tombstone);
-    });
+    std::ranges::copy_if(changes_, std::back_inserter(wanted),
+                         [&](const store::Change* change) { return kind.Wants(*change); });
   }
   return wanted;
 }

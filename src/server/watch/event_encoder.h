@@ -16,21 +16,6 @@
 
 namespace raftkv::server {
 
-// Says which events a watch gets of its keys, and in which form.
-struct WatchKind {
-  static WatchKind Of(const Watch& watch) {
-    return {watch.wants_replaced, watch.no_puts, watch.no_deletes};
-  }
-  bool Wants(const store::Change& change) const {
-    return !(change.version.tombstone ? no_deletes : no_puts);
-  }
-  bool operator==(const WatchKind&) const = default;
-
-  bool with_replaced = false;
-  bool no_puts = false;
-  bool no_deletes = false;
-};
-
 // These two write and measure one element of WatchResponse.events. `replaced` may be null.
 void AppendEvent(const store::Change& change, const store::KeyVersion* replaced, std::string* out);
 size_t EncodedEventBytes(const store::Change& change, const store::KeyVersion* replaced);
@@ -73,13 +58,13 @@ class EventEncoder {
   EventEncoder(SharedPieces::Changes changes, const Parts& parts)
       : changes_(changes), parts_(parts) {}
 
-  // Returns the events that `watch` wants, which must be at least one.
-  EncodedEvents& For(const Watch& watch);
+  // Returns the events that a watch of `kind` wants, which must be at least one.
+  EncodedEvents& For(WatchKind kind);
   // Counts the fresh pieces in `half` of the memory, and makes them shared.
   void Keep(EncodedEvents* events, EventMemory::Half half) const;
 
  private:
-  SharedPieces::Changes WantedBy(const Watch& watch);
+  SharedPieces::Changes WantedBy(WatchKind kind);
   void Encode(SharedPieces::Changes changes, EncodedEvents* out) const;
 
   const SharedPieces::Changes changes_;

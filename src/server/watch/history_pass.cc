@@ -1,5 +1,6 @@
 #include "server/watch/history_pass.h"
 
+#include <ranges>
 #include <string_view>
 
 namespace raftkv::server {
@@ -37,18 +38,8 @@ void HistoryPass::Remove(Watch* watch) {
   if (joined_.empty()) DropUnfinished();
 }
 
-std::vector<WatchStream*> HistoryPass::JoinedStreams() const {
-  std::vector<WatchStream*> streams;
-  streams.reserve(joined_.size());
-  for (const auto& [revision, watch] : joined_) streams.push_back(watch->stream);
-  return streams;
-}
-
 std::vector<Watch*> HistoryPass::Joined() const {
-  std::vector<Watch*> watches;
-  watches.reserve(joined_.size());
-  for (const auto& [revision, watch] : joined_) watches.push_back(watch);
-  return watches;
+  return joined_ | std::views::values | std::ranges::to<std::vector>();
 }
 
 void HistoryPass::Join(int64_t last) {
@@ -162,12 +153,11 @@ void HistoryPass::DropUnfinished() {
 }
 
 std::vector<Watch*> HistoryPass::End() {
-  std::vector<Watch*> watches;
-  watches.reserve(joined_.size());
-  for (const auto& [revision, watch] : std::exchange(joined_, {})) {
+  std::vector<Watch*> watches = Joined();
+  joined_.clear();
+  for (Watch* watch : watches) {
     watch->keys = std::make_unique<WatchedKeys>(index_.Remove(watch));
-    watch->next = std::max(revision, position_);
-    watches.push_back(watch);
+    watch->next = std::max(watch->next, position_);
   }
   position_ = 0;
   DropUnfinished();

@@ -50,8 +50,6 @@ class HistoryPass {
   size_t size() const { return waiting_.size() + joined_.size(); }
   // Returns the watches that have joined.
   const WatchIndex& index() const { return index_; }
-  // Returns the stream of each watch that has joined.
-  std::vector<WatchStream*> JoinedStreams() const;
   std::vector<Watch*> Joined() const;
 
   // --- Planning. ---

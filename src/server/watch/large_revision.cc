@@ -62,7 +62,7 @@ std::span<const store::Change> RevisionMeter::Add(std::span<const store::Change>
 RevisionMeter::Kinds RevisionMeter::KindsOf(const Watchers& watchers) const {
   Kinds kinds;
   for (const Watch* watch = watchers.first; watch != nullptr; watch = watch->next_alike) {
-    const WatchKind kind = WatchKind::Of(*watch);
+    const WatchKind kind = watch->kind;
     if (watch->next > revision_ || std::ranges::count(kinds, kind, &MeasuredEvents::kind) > 0)
       continue;
     MeasuredEvents& events = *kinds.emplace_back(std::make_shared<MeasuredEvents>());
@@ -90,7 +90,7 @@ void RevisionMeter::Measure(const store::Change& change, MeasuredEvents* events)
 std::shared_ptr<const MeasuredEvents> RevisionMeter::For(const Watch& watch) const {
   const auto entry = measured_.find(watch.watchers->number);
   if (watch.next > revision_ || entry == measured_.end()) return nullptr;
-  const auto events = std::ranges::find(entry->second, WatchKind::Of(watch), &MeasuredEvents::kind);
+  const auto events = std::ranges::find(entry->second, watch.kind, &MeasuredEvents::kind);
   RAFTKV_CHECK(events != entry->second.end(), "a watch has joined a pass within its revision");
   return (*events)->count > 0 ? *events : nullptr;
 }

@@ -6,10 +6,24 @@
 #include <memory>
 
 #include "server/watch/watch_index.h"
+#include "store/mvcc/changes.h"
 
 namespace raftkv::server {
 
 class WatchStream;
+
+// Says which events a watch gets of its keys, and in which form.
+struct WatchKind {
+  // Returns whether its filters let a change through.
+  bool Wants(const store::Change& change) const {
+    return !(change.version.tombstone ? no_deletes : no_puts);
+  }
+  bool operator==(const WatchKind&) const = default;
+
+  bool with_replaced : 1 = false;  // events carry what the key held before (prev_kv)
+  bool no_puts : 1 = false;
+  bool no_deletes : 1 = false;
+};
 
 // Keep this struct small, because there may be a million watches.
 struct Watch {
@@ -21,9 +35,6 @@ struct Watch {
     kBlocked,  // it waits until its stream has room
     kStarved,  // it waits until `needed_bytes` fit into the memory for events
   };
-
-  // Returns whether its filters let a delete, or a put, through.
-  bool Wants(bool is_delete) const { return !(is_delete ? no_deletes : no_puts); }
 
   WatchStream* stream = nullptr;  // null: cancelled during a read
   int64_t id = 0;
@@ -39,12 +50,10 @@ struct Watch {
   size_t needed_bytes = 0;
   uint32_t key_bytes = 0;  // they count towards the limits on watches
   Place place = Place::kLive;
-  uint8_t lane = 0;                 // which of the hub's passes it waits for, or has joined
-  bool wants_replaced : 1 = false;  // events carry what the key held before (prev_kv)
+  uint8_t lane = 0;  // which of the hub's passes it waits for, or has joined
+  WatchKind kind;
   bool wants_progress : 1 = false;
   bool may_fragment : 1 = false;
-  bool no_puts : 1 = false;
-  bool no_deletes : 1 = false;
   bool had_events : 1 = false;  // since the last report of progress was due
   bool held : 1 = false;        // it could not take an event and must leave its index
 };

@@ -177,12 +177,12 @@ void WatchHub::Create(WatchStream* stream, const etcdserverpb::WatchCreateReques
   watch.id = id;
   watch.next = request.start_revision() > 0 ? request.start_revision() : revision + 1;
   watch.keys = std::make_unique<WatchedKeys>(std::move(keys));
-  watch.wants_replaced = request.prev_kv();
+  watch.kind.with_replaced = request.prev_kv();
   watch.wants_progress = request.progress_notify();
   watch.may_fragment = request.fragment();
   for (const int filter : request.filters()) {
-    watch.no_puts |= filter == etcdserverpb::WatchCreateRequest::NOPUT;
-    watch.no_deletes |= filter == etcdserverpb::WatchCreateRequest::NODELETE;
+    watch.kind.no_puts |= filter == etcdserverpb::WatchCreateRequest::NOPUT;
+    watch.kind.no_deletes |= filter == etcdserverpb::WatchCreateRequest::NODELETE;
   }
   if (watch.wants_progress && stream->progress_interval.count() == 0) {
     const auto interval = options_.progress_interval;

@@ -1,5 +1,6 @@
 // The part of WatchHub that serves the watches that are behind, until they are live again.
 #include <algorithm>
+#include <ranges>
 #include <unordered_set>
 #include <utility>
 
@@ -172,7 +173,10 @@ void WatchHub::OnHistory(uint64_t read, StatusOr<store::KvStore::History> histor
   pass.EndRead();
   hold_used_ = now_;
   if (!history.ok()) {
-    for (WatchStream* stream : pass.JoinedStreams()) {
+    // The streams are listed first, because finishing one destroys its watches.
+    const auto streams =
+        pass.Joined() | std::views::transform(&Watch::stream) | std::ranges::to<std::vector>();
+    for (WatchStream* stream : streams) {
       if (!stream->closed) Finish(stream, history.status());
     }
   } else if (history->changes == nullptr) {

@@ -13,9 +13,8 @@ namespace {
 constexpr size_t kEventPieceBytes = 64 << 10;
 
 bool WantsAnyOf(const Watch& watch, std::span<const store::Change* const> changes) {
-  return std::ranges::any_of(changes, [&watch](const store::Change* change) {
-    return watch.Wants(change->version.tombstone);
-  });
+  return std::ranges::any_of(
+      changes, [&watch](const store::Change* change) { return watch.kind.Wants(*change); });
 }
 
 bool Overlaps(const WatchedKeys& keys, const store::KeyBounds& bounds) {
@@ -156,7 +155,7 @@ void WatchHub::Offer(Watch* watch, int64_t revision, size_t changes, EventEncode
   WatchStream* const stream = watch->stream;
   // Room is checked before encoding, because a full stream may watch thousands of ranges.
   if (!stream->HasRoom()) return Hold({watch, revision, Held::Needs::kRoom});
-  EncodedEvents& events = encoder->For(*watch);
+  EncodedEvents& events = encoder->For(watch->kind);
   if (events.needs_disk) return Hold({watch, revision, Held::Needs::kDisk});
   const size_t bytes = events.fresh_bytes + stream->OwnBytes(*watch, events);
   const EventMemory::Half half = memory_.HalfFor(bytes);

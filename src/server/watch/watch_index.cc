@@ -32,12 +32,11 @@ void WatchIndex::Add(WatchedKeys keys, Watch* watch) {
     watchers = Insert(&root_, &keys);
   }
   if (watchers->first == nullptr) watchers->number = ++last_number_;
-  watchers->want_replaced |= watch->wants_replaced;
+  watchers->want_replaced |= watch->kind.with_replaced;
   watch->watchers = watchers;
   watch->previous_alike = nullptr;
   watch->next_alike = std::exchange(watchers->first, watch);
   if (watch->next_alike != nullptr) watch->next_alike->previous_alike = watch;
-  ++size_;
 }
 
 WatchedKeys WatchIndex::Remove(Watch* watch) {
@@ -45,15 +44,13 @@ WatchedKeys WatchIndex::Remove(Watch* watch) {
   RAFTKV_CHECK(watchers != nullptr, "a watch that is in no index");
   (watch->previous_alike ? watch->previous_alike->next_alike : watchers->first) = watch->next_alike;
   if (watch->next_alike != nullptr) watch->next_alike->previous_alike = watch->previous_alike;
-  --size_;
-  const bool last = watchers->first == nullptr;
+  WatchedKeys keys = watchers->keys();
+  if (watchers->first != nullptr) return keys;
   if (watchers->range == nullptr) {
-    WatchedKeys keys{*watchers->key, "", WatchedKeys::Kind::kOne};
-    if (last) keys_.erase(keys.key);
-    return keys;
+    keys_.erase(keys.key);
+  } else {
+    Erase(&root_, keys);
   }
-  WatchedKeys keys = *watchers->range;
-  if (last) Erase(&root_, keys);
   return keys;
 }
 

@@ -70,7 +70,7 @@ class WatchIndex {
   void Add(WatchedKeys keys, Watch* watch);
   // Returns the keys that `watch` was added with.
   WatchedKeys Remove(Watch* watch);
-  bool empty() const { return size_ == 0; }
+  bool empty() const { return keys_.empty() && root_ == nullptr; }
 
   // Calls `visit` with each Watchers whose keys include `key`.
   template <typename Visit>
@@ -117,7 +117,6 @@ class WatchIndex {
 
   std::unordered_map<std::string, Watchers, Hash, std::equal_to<>> keys_;
   Tree root_;
-  size_t size_ = 0;
   uint64_t last_number_ = 0;
   Rng priorities_;
 };
