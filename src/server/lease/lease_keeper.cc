@@ -262,13 +262,9 @@ void LeaseKeeper::OnEvent(const store::LeaseEvent& event, Time now) {
       entry->ending = true;
       if (!entry->condemned && !entry->overdue) AddOverdue(entry);
       return;
-    case store::LeaseEvent::Kind::kCheckpointed:
-      if (entry == nullptr || lease.remaining_s != 0) return;
-      entry->checkpointed = false;
-      entry->clearing = false;
+    case store::LeaseEvent::Kind::kCheckpointed:  // it has counted since its commit
+    case store::LeaseEvent::Kind::kReplaced:      // not while this node leads
       return;
-    case store::LeaseEvent::Kind::kReplaced:
-      return;  // not while this node leads
   }
 }
 
@@ -384,10 +380,15 @@ void LeaseKeeper::OnCheckpointEnd(LeaseFate fate, Time now) {
   if (!checkpoint_) return;
   const store::LeaseCheckpoint checkpoint = *std::exchange(checkpoint_, std::nullopt);
   next_checkpoint_ = now + kCheckpointPause;
-  if (fate == LeaseFate::kApplied) return;
   for (const store::LeaseCheckpoint::One& one : checkpoint.leases) {
-    const Entry* const entry = Look(one.id, one.granted);
-    if (entry != nullptr && entry->clearing) clears_.push_back(one.id);
+    Entry* const entry = Look(one.id, one.granted);
+    if (entry == nullptr) continue;
+    if (fate != LeaseFate::kApplied) {
+      if (entry->clearing) clears_.push_back(one.id);
+    } else if (one.remaining_s == 0) {
+      entry->checkpointed = false;
+      entry->clearing = false;
+    }
   }
 }
 

@@ -58,8 +58,7 @@ void LeaseMember::OnEvents(const std::vector<store::LeaseEvent>& events) {
   using Kind = store::LeaseEvent::Kind;
   for (const store::LeaseEvent& event : events) {
     if (event.kind == Kind::kGranted && event.lease.granted <= inherited_to_) Load(event.lease);
-    // Checkpoints count from their commit.
-    if (event.kind != Kind::kCheckpointed) keeper_.OnEvent(event, now_);
+    keeper_.OnEvent(event, now_);
   }
   try_again_ = true;
 }
@@ -116,21 +115,12 @@ LeaseMember::Time LeaseMember::Work() {
   if (!leads_in_.none()) {
     next = std::min(next, Lead());
   } else if (!leader_.none() && !relay_.empty()) {
-    SendQuestions();
+    const std::vector<LeaseRelay::Sent> sent = relay_.Take(now_);
+    if (!sent.empty()) io_->SendQuestions(leader_, sent);
     next = std::min(next, relay_.next());
   }
-  SendAnswers();
+  for (const auto& [to, answers] : std::exchange(answers_, {})) io_->SendAnswers(to, answers);
   return next;
-}
-
-void LeaseMember::SendQuestions() {
-  const std::vector<LeaseRelay::Sent> sent = relay_.Take(now_);
-  if (!sent.empty()) io_->SendQuestions(leader_, sent);
-}
-
-void LeaseMember::SendAnswers() {
-  for (const auto& [to, answers] : answers_) io_->SendAnswers(to, answers);
-  answers_.clear();
 }
 
 // --- The leader's part ------------------------------------------------------------------------
@@ -307,15 +297,7 @@ void LeaseMember::Propose() {
   }
   if (const std::optional<store::LeaseCheckpoint> checkpoint = keeper_.TakeCheckpoint(now_)) {
     ProposeOne(store::CommandType::kLeaseCheckpoint, store::EncodeLeaseCheckpoint(*checkpoint),
-               [this, leases = checkpoint->leases](LeaseFate fate) {
-                 keeper_.OnCheckpointEnd(fate, now_);
-                 if (fate != LeaseFate::kApplied) return;
-                 for (const store::LeaseCheckpoint::One& one : leases) {
-                   const store::Lease lease{
-                       .id = one.id, .remaining_s = one.remaining_s, .granted = one.granted};
-                   keeper_.OnEvent({store::LeaseEvent::Kind::kCheckpointed, lease}, now_);
-                 }
-               });
+               [this](LeaseFate fate) { keeper_.OnCheckpointEnd(fate, now_); });
   }
 }
 

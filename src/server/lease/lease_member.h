@@ -119,9 +119,6 @@ class LeaseMember {
     LeaseBacklog::Pending pending = {};  // when the question came
   };
 
-  void SendQuestions();
-  void SendAnswers();
-
   // These functions do the leader's work.
   Time Lead();
   void Serve(Waiting waiting);
