@@ -1,9 +1,7 @@
 #include "server/api/lease_api.h"
 
 #include <algorithm>
-#include <iterator>
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -36,9 +34,7 @@ LeaseApi::LeaseApi(NodeId self, std::chrono::milliseconds election_timeout, cons
     : self_(self),
       ttl_min_s_((election_timeout.count() * 3 + 1999) / 2000),
       parts_(parts),
-      ids_(self) {
-  room_->memory = parts.path->admission()->memory();
-}
+      ids_(self) {}
 
 // --- Grant and revoke -------------------------------------------------------------------------
 
@@ -171,130 +167,6 @@ void LeaseApi::Leases(etcdserverpb::LeaseLeasesRequest /*request*/, const Reques
   };
   reading.done = std::move(done);
   parts_.path->Read(/*serializable=*/false, std::move(reading));
-}
-
-// --- Renewals ---------------------------------------------------------------------------------
-
-void LeaseApi::KeepAlive(StreamCall* call) {
-  RenewalStream::Hooks hooks;
-  hooks.renew = [this, spec = call->spec,
-                 shared = std::make_shared<const RequestContext>(call->context),
-                 counts = parts_.recorder->CountsOf(SenderOf(call->context))](
-                    int64_t id, LeaseLoop::Done done) {
-    const RequestContext& context = *shared;
-    ++counts->calls;
-    Renew(*spec, context, id,
-          [this, shared, id, done = std::move(done)](const StatusOr<LeaseStanding>& standing) {
-            if (standing.ok()) parts_.recorder->NoteLeaseUser(id, SenderOf(*shared));
-            done(standing);
-          });
-    // The stream may be newer than the verdict, or the lease thread may have got stuck since.
-    const Health health = parts_.path->health();
-    if (health.is_stuck() || (health.misses_changes() && context.library.is_go))
-      EndUnservableStreams();
-  };
-  hooks.header = [this] {
-    etcdserverpb::ResponseHeader header;
-    parts_.path->FillCurrentHeader(&header);
-    return header;
-  };
-  hooks.gone = [this](const std::shared_ptr<RenewalStream>& stream) {
-    std::lock_guard lock(mutex_);
-    streams_.erase(stream);
-  };
-  const auto stream = std::make_shared<RenewalStream>(call, room_, std::move(hooks));
-  Status status = CheckRenewalsWork();
-  if (status.ok()) status = parts_.path->CheckLeader(call->context);
-  if (status.ok()) status = parts_.path->CheckVoting();
-  {
-    std::lock_guard lock(mutex_);
-    if (stopped_) status = ErrStopped();
-    streams_.insert(stream);
-  }
-  stream->Start();
-  if (!status.ok()) stream->End(status);
-}
-
-void LeaseApi::Renew(const CallSpec& spec, const RequestContext& context, int64_t id,
-                     LeaseLoop::Done done) {
-  // Without a permission check, a renewal reads no keys, so it need not wait for the log's replay.
-  if (parts_.gate->auth_is_off()) {
-    parts_.leases->Renew(id, std::move(done));
-    return;
-  }
-  const auto own = std::make_shared<RequestContext>(context);
-  const auto refuse = [this, &spec, own, id, done](const Status& status) {
-    parts_.gate->Audit(spec, *own, std::to_string(id), status);
-    done(status);
-  };
-  const auto request = std::make_shared<const etcdserverpb::LeaseKeepAliveRequest>();
-  parts_.gate->Admit(spec, own.get(), request, [=, this](const Status& admitted) {
-    if (!admitted.ok()) {
-      refuse(admitted);
-      return;
-    }
-    const auto rights = parts_.gate->RightsOf(own.get());
-    if (rights.ok() && *rights == nullptr) {
-      parts_.leases->Renew(id, done);
-      return;
-    }
-    // The keys of the lease may have to be read from disk.
-    parts_.readers->Post([=, this] {
-      StatusOr<bool> has_others =
-          rights.ok() ? parts_.store->LeaseHasKeyOutside(id, (*rights)->writes) : rights.status();
-      if (!has_others.ok() || *has_others) {
-        refuse(has_others.ok() ? ErrPermissionDenied() : has_others.status());
-      } else {
-        parts_.leases->Renew(id, done);
-      }
-    });
-  });
-}
-
-template <typename Which>
-void LeaseApi::EndStreams(Which which, const Status& status) {
-  std::vector<std::shared_ptr<RenewalStream>> ended;
-  {
-    std::lock_guard lock(mutex_);
-    std::ranges::copy_if(streams_, std::back_inserter(ended), which);
-  }
-  for (const auto& stream : ended) stream->End(status);
-}
-
-void LeaseApi::LookForLeader() {
-  if (!leader_loss_.Tick(parts_.raft_loop->has_leader(), parts_.raft_loop->leader_changes()))
-    return;
-  EndStreams([](const auto& stream) { return stream->requires_leader(); }, ErrNoLeader());
-}
-
-// A renewal needs no disk, unless the user's rights to the lease's keys must be checked. The lease
-// thread can hang too, if it was loading the leases as a new leader.
-Status LeaseApi::CheckRenewalsWork() const {
-  const Health health = parts_.path->health();
-  if (!health.is_stuck()) return Status::Ok();
-  const bool cannot_check_rights =
-      health.cause == HealthCause::kReadsHang && !parts_.gate->auth_is_off();
-  const bool is_unable = health.blames_link() || health.cause == HealthCause::kLoopHangs ||
-                         cannot_check_rights || parts_.leases->IsBlocked();
-  return is_unable ? ErrorFor(health) : Status::Ok();
-}
-
-void LeaseApi::EndUnservableStreams() {
-  if (const Status status = CheckRenewalsWork(); !status.ok()) {
-    EndStreams([](const auto&) { return true; }, status);
-  } else if (parts_.path->health().state == HealthState::kCutOff) {
-    EndStreams([](const auto& stream) { return stream->requires_leader(); }, ErrNoLeader());
-    EndStreams([](const auto& stream) { return stream->is_go_client(); },
-               ErrorFor(parts_.path->health()));
-  }
-}
-
-void LeaseApi::StopStreams() {
-  {
-    std::lock_guard lock(mutex_);
-    stopped_ = true;
-  }
-  EndStreams([](const auto&) { return true; }, ErrStopped());
 }
 
 }  // namespace raftkv::server

@@ -1,4 +1,4 @@
-// Serves etcd's Lease service.
+// Serves etcd's Lease service. renewal_stream.cc has the part that serves LeaseKeepAlive.
 #pragma once
 
 #include <atomic>
@@ -7,12 +7,12 @@
 #include <memory>
 #include <mutex>
 #include <set>
+#include <vector>
 
 #include "rpc.pb.h"
 #include "server/api/gate.h"
 #include "server/api/leader_loss.h"
 #include "server/api/methods.h"
-#include "server/api/renewal_stream.h"
 #include "server/api/request_context.h"
 #include "server/api/request_path.h"
 #include "server/loop/lease_loop.h"
@@ -70,6 +70,13 @@ class LeaseApi {
   void StopStreams();
 
  private:
+  class RenewalStream;
+  // Counts the unanswered requests of all renewal streams, which share a part of the node's memory.
+  struct Room {
+    std::atomic<uint64_t> waiting{0};
+    std::atomic<uint64_t> streams{0};
+  };
+
   void GrantWithId(etcdserverpb::LeaseGrantRequest request, const RequestContext& context,
                    int tries, Done<etcdserverpb::LeaseGrantResponse> done);
   void ConfirmLease(bool with_keys, const ReadOrigin& origin,
@@ -77,16 +84,14 @@ class LeaseApi {
                     Done<Large<etcdserverpb::LeaseTimeToLiveResponse>> done);
   // Renews a lease for the caller in `context`, who must be allowed to write all of its keys.
   void Renew(const CallSpec& spec, const RequestContext& context, int64_t id, LeaseLoop::Done done);
-  // Ends the streams for which `which` is true.
   Status CheckRenewalsWork() const;
-  template <typename Which>
-  void EndStreams(Which which, const Status& status);
+  std::vector<std::shared_ptr<RenewalStream>> Streams();
 
   const NodeId self_;
   const int64_t ttl_min_s_;
   const Parts parts_;
   LeaseIds ids_;
-  const std::shared_ptr<RenewalStream::Room> room_ = std::make_shared<RenewalStream::Room>();
+  const std::shared_ptr<Room> room_ = std::make_shared<Room>();
 
   LeaderLoss leader_loss_;  // used by LookForLeader only
   std::mutex mutex_;
