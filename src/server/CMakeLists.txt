@@ -51,7 +51,7 @@ raftkv_library(raftkv_server
     node/etcd_takeover.cc node/self_signed.cc node/thread_executor.cc
     auth/audit_log.cc auth/hmac.cc auth/logins.cc auth/password.cc
     auth/recent_logins.cc auth/tokens.cc
-    api/auth_api.cc api/locks/change_waiter.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
+    api/auth_api.cc api/cluster_api.cc api/locks/contend_call.cc api/locks/election_api.cc api/gate.cc
     api/ranges/range_stream.cc api/read_lanes.cc
     api/kv_api.cc api/lease_api.cc api/local_stream.cc api/locks/lock_api.cc
     api/maintenance_api.cc api/monitor/monitor_api.cc api/node_api.cc api/calls/call_table.cc api/client_services.cc api/response.cc api/renewal_stream.cc api/request_context.cc

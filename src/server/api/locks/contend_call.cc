@@ -1,9 +1,9 @@
 #include "server/api/locks/contend_call.h"
 
-#include <cinttypes>
-#include <cstdio>
 #include <utility>
 #include <vector>
+
+#include <fmt/core.h>
 
 #include "common/errors/reason.h"
 
@@ -20,15 +20,6 @@ constexpr int64_t kDefaultTtlS = 60;  // as etcd's
 // A waiter that never learns that it has the lock blocks all behind it. So it stays at a stuck member
 // only for as long as a disk may pause.
 constexpr auto kStuckWaitMax = std::chrono::seconds(4);
-
-// As Go prints it.
-std::string HexOf(int64_t lease) {
-  const uint64_t magnitude =
-      lease < 0 ? -static_cast<uint64_t>(lease) : static_cast<uint64_t>(lease);
-  char text[20];
-  std::snprintf(text, sizeof(text), "%s%" PRIx64, lease < 0 ? "-" : "", magnitude);
-  return text;
-}
 
 RangeRequest InQueue(const std::string& name, RangeRequest::SortOrder order) {
   RangeRequest request;
@@ -111,7 +102,7 @@ void ContendCall::OnRequest() {
 // A key that is there already is one that this client has: it may have lost its connection while it
 // waited. It is put again, so that a call that is given up can tell whether another has taken over.
 void ContendCall::Enter() {
-  place_.key = claim_.name + "/" + HexOf(place_.lease);
+  place_.key = claim_.name + fmt::format("/{:x}", place_.lease);  // with its sign, as in Go
   TxnRequest request;
   auto* put = request.add_success()->mutable_request_put();
   put->set_key(place_.key);
