@@ -57,20 +57,23 @@ void LocalStream::Tell(Event event) {
 }
 
 void LocalStream::Send(const google::protobuf::Message& request) {
-  {
-    std::lock_guard lock(mutex_);
-    requests_.push_back(request.SerializeAsString());
-    unread_bytes_ += requests_.back().size() + sizeof(std::string);
-    if (!std::exchange(reading_, false)) return;
-    TakeRequest();
-  }
-  Post(Event::kRead);
+  std::unique_lock lock(mutex_);
+  requests_.push_back(request.SerializeAsString());
+  unread_bytes_ += requests_.back().size() + sizeof(std::string);
+  EndReadIfPossible(std::move(lock));
 }
 
-void LocalStream::TakeRequest() {
-  request_ = std::move(requests_.front());
-  requests_.pop_front();
-  unread_bytes_ -= request_.size() + sizeof(std::string);
+void LocalStream::EndReadIfPossible(std::unique_lock<std::mutex> lock) {
+  const bool has_request = !requests_.empty();
+  if (!reading_ || (!has_request && !sent_all_)) return;
+  reading_ = false;
+  if (has_request) {
+    request_ = std::move(requests_.front());
+    requests_.pop_front();
+    unread_bytes_ -= request_.size() + sizeof(std::string);
+  }
+  lock.unlock();
+  Post(has_request ? Event::kRead : Event::kReadAll);
 }
 
 size_t LocalStream::unread_bytes() {
@@ -101,24 +104,15 @@ void LocalStream::Cancel() {
 }
 
 void LocalStream::EndRequests() {
-  {
-    std::lock_guard lock(mutex_);
-    sent_all_ = true;
-    if (!std::exchange(reading_, false)) return;
-  }
-  Post(Event::kReadAll);
+  std::unique_lock lock(mutex_);
+  sent_all_ = true;
+  EndReadIfPossible(std::move(lock));
 }
 
 void LocalStream::StartRead() {
-  bool is_end = false;
-  {
-    std::lock_guard lock(mutex_);
-    is_end = requests_.empty() && sent_all_;
-    reading_ = requests_.empty() && !sent_all_;
-    if (reading_) return;
-    if (!is_end) TakeRequest();
-  }
-  Post(is_end ? Event::kReadAll : Event::kRead);
+  std::unique_lock lock(mutex_);
+  reading_ = true;
+  EndReadIfPossible(std::move(lock));
 }
 
 bool LocalStream::Parse(google::protobuf::Message* request) {

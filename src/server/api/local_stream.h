@@ -56,8 +56,8 @@ class LocalStream final : public StreamCall, public std::enable_shared_from_this
 
   // Queues an event for the method's handler, which gets them one at a time on the pool's thread.
   void Post(Event event);
-  // Makes the oldest request the one that the method reads. Needs the mutex.
-  void TakeRequest();
+  // Ends the method's read, if there is one, with the oldest request or because none will come.
+  void EndReadIfPossible(std::unique_lock<std::mutex> lock);
   void TellAll();
   void Tell(Event event);
 
