@@ -25,6 +25,8 @@ Answer MakeAnswer(Answer::Outcome outcome, uint64_t next_chunk, const std::strin
   return answer;
 }
 
+grpc::Status Stopping() { return {grpc::StatusCode::UNAVAILABLE, "the receiver is stopping"}; }
+
 LogPosition Last(const peer::v1::SnapshotStart& start) {
   return {Index(start.last().index()), Term(start.last().term())};
 }
@@ -82,12 +84,13 @@ class SnapshotReceiver::Session final : public Stream,
   }
 
   void OnReadDone(bool ok) override {
-    Event event{shared_from_this(), !ok, {}};
-    if (ok) event.part.Swap(&part_);
+    std::optional<peer::v1::SnapshotPart> part;
+    if (ok) part.emplace().Swap(&part_);
     if (!ok) End(grpc::Status::OK);
-    if (!receiver_->mail_.Push(std::move(event))) {
-      End({grpc::StatusCode::UNAVAILABLE, "the receiver is stopping"});
-    }
+    auto handle = [this, self = shared_from_this(), part = std::move(part)] {
+      receiver_->Handle(self, part);
+    };
+    if (!receiver_->mail_.Push(std::move(handle))) End(Stopping());
   }
 
   void OnWriteDone(bool) override {
@@ -164,23 +167,16 @@ void SnapshotReceiver::Expect(SnapshotReceiver* receiver, OpenCalls* open, Admit
 
 void SnapshotReceiver::Run() {
   pthread_setname_np(pthread_self(), "snapshot-in");
-  std::vector<Mail> mail;
-  while (mail_.Drain(&mail)) {
-    for (Mail& item : mail) {
-      auto* event = std::get_if<Event>(&item);
-      if (event == nullptr) {
-        EndRemoved(std::move(std::get<std::set<NodeId>>(item)));
-      } else if (stopped_) {
-        event->session->End({grpc::StatusCode::UNAVAILABLE, "the receiver is stopping"});
-      } else {
-        Handle(event);
-      }
-    }
+  std::vector<Task> tasks;
+  while (mail_.Drain(&tasks)) {
+    for (Task& task : tasks) task();
   }
   DropIncoming();
 }
 
-void SnapshotReceiver::SetRemoved(std::set<NodeId> removed) { mail_.Push(std::move(removed)); }
+void SnapshotReceiver::SetRemoved(std::set<NodeId> removed) {
+  mail_.Push([this, removed = std::move(removed)] { EndRemoved(removed); });
+}
 
 void SnapshotReceiver::EndRemoved(std::set<NodeId> removed) {
   removed_ = std::move(removed);
@@ -190,18 +186,21 @@ void SnapshotReceiver::EndRemoved(std::set<NodeId> removed) {
   DropIncoming();
 }
 
-void SnapshotReceiver::Handle(Event* event) {
-  if (event->ended) {
-    if (!incoming_ || incoming_->session != event->session) return;
+void SnapshotReceiver::Handle(const std::shared_ptr<Session>& session,
+                              const std::optional<peer::v1::SnapshotPart>& part) {
+  if (stopped_) {
+    session->End(Stopping());
+  } else if (!part) {
+    if (!incoming_ || incoming_->session != session) return;
     LogInfo("snapshot connection lost from={:x} chunk={}", incoming_->from.value(),
             incoming_->sink->next_chunk());
     incoming_->session.reset();
-  } else if (event->part.has_start()) {
-    OnStart(event->session, event->part.start());
-  } else if (event->part.has_chunk() && incoming_ && incoming_->session == event->session) {
-    OnChunk(event->session, event->part.chunk());
+  } else if (part->has_start()) {
+    OnStart(session, part->start());
+  } else if (part->has_chunk() && incoming_ && incoming_->session == session) {
+    OnChunk(session, part->chunk());
   } else {
-    event->session->End({grpc::StatusCode::ABORTED, "another transfer took this one's place"});
+    session->End({grpc::StatusCode::ABORTED, "another transfer took this one's place"});
   }
 }
 

@@ -11,7 +11,6 @@
 #include <set>
 #include <string>
 #include <thread>
-#include <variant>
 
 #include "common/mailbox.h"
 #include "common/status.h"
@@ -63,13 +62,7 @@ class SnapshotReceiver {
 
  private:
   class Session;
-  // Carries a chunk, or the end of a session, to the receiver's thread.
-  struct Event {
-    std::shared_ptr<Session> session;
-    bool ended = false;
-    peer::v1::SnapshotPart part;
-  };
-  using Mail = std::variant<Event, std::set<NodeId>>;  // the latter: SetRemoved
+  using Task = std::move_only_function<void()>;  // for the receiver's thread
   // Holds the snapshot that is being received. If its session has ended, it waits to be resumed.
   struct Incoming {
     NodeId from;
@@ -87,7 +80,9 @@ class SnapshotReceiver {
   SnapshotReceiver(std::string directory, OpenChunkSink open, OnReady on_ready);
 
   void Run();
-  void Handle(Event* event);
+  // `part` is unset at the end of the session.
+  void Handle(const std::shared_ptr<Session>& session,
+              const std::optional<peer::v1::SnapshotPart>& part);
   void OnStart(const std::shared_ptr<Session>& session, const peer::v1::SnapshotStart& start);
   std::string ReasonToRefuse(const peer::v1::SnapshotStart& start) const;
   Status Begin(const peer::v1::SnapshotStart& start);
@@ -100,7 +95,7 @@ class SnapshotReceiver {
   const std::string directory_;
   const OpenChunkSink open_;
   const OnReady on_ready_;
-  Mailbox<Mail> mail_;
+  Mailbox<Task> mail_;
   std::atomic<bool> stopped_{false};
   mutable std::mutex stats_mutex_;
   TransferStats stats_;  // guarded by stats_mutex_

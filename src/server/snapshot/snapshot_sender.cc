@@ -55,7 +55,7 @@ class SnapshotSender::Connection {
     {
       std::lock_guard lock(sender_->mutex_);
       sender_->call_ = &context_;
-      if (sender_->stopped_ || sender_->current_cancelled_) context_.TryCancel();
+      if (sender_->is_abandoned()) context_.TryCancel();
     }
     watcher_ = std::thread([this, to, ended = ended_.get_future()] { Watch(to, ended); });
     stream_ = stub_->Snapshot(&context_);
@@ -146,21 +146,12 @@ void SnapshotSender::Send(NodeId to, Term term, Index first_index) {
   changed_.notify_all();
 }
 
-void SnapshotSender::CancelAll() {
+void SnapshotSender::Cancel(std::optional<NodeId> to) {
+  const auto is_meant = [to](const Request& request) { return !to || request.to == *to; };
   std::lock_guard lock(mutex_);
-  for (Request& request : queue_) request.cancelled = true;
-  current_cancelled_ = true;
-  if (call_ != nullptr) call_->TryCancel();
-  changed_.notify_all();
-}
-
-void SnapshotSender::Cancel(NodeId to) {
-  std::lock_guard lock(mutex_);
-  for (Request& request : queue_) {
-    if (request.to == to) request.cancelled = true;
-  }
-  if (!current_ || current_->to != to) return;
-  current_cancelled_ = true;
+  for (Request& request : queue_) request.cancelled |= is_meant(request);
+  if (!current_ || !is_meant(*current_)) return;
+  current_->cancelled = true;
   if (call_ != nullptr) call_->TryCancel();
   changed_.notify_all();
 }
@@ -177,7 +168,7 @@ void SnapshotSender::Stop() {
 
 bool SnapshotSender::Abandoned() const {
   std::lock_guard lock(mutex_);
-  return stopped_ || current_cancelled_;
+  return is_abandoned();
 }
 
 void SnapshotSender::Run() {
@@ -199,7 +190,6 @@ void SnapshotSender::Run() {
       request = queue_.front();
       queue_.pop_front();
       current_ = request;
-      current_cancelled_ = request.cancelled;
     }
     const auto start = options_.now();
     const StatusOr<Index> sent = Serve(request);
@@ -387,7 +377,7 @@ void SnapshotSender::Pause(std::chrono::nanoseconds duration) {
     return;
   }
   std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, duration, [this] { return stopped_ || current_cancelled_; });
+  changed_.wait_for(lock, duration, [this] { return is_abandoned(); });
 }
 
 TransferStats SnapshotSender::stats() const {

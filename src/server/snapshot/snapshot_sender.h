@@ -65,8 +65,8 @@ class SnapshotSender {
   void Send(NodeId to, Term term, Index first_index);
   // Cancel the requests of all nodes, or of one, including a running transfer. Use them when this
   // node no longer leads, or when `to` is no longer a member.
-  void CancelAll();
-  void Cancel(NodeId to);
+  void CancelAll() { Cancel(std::nullopt); }
+  void Cancel(std::optional<NodeId> to);
   void Stop();
 
   TransferStats stats() const;
@@ -95,6 +95,8 @@ class SnapshotSender {
   Status TakeAnswer(Transfer* transfer, Connection* connection);
   void Pause(std::chrono::nanoseconds duration);
   bool Abandoned() const;
+  // Needs the mutex, and a current request.
+  bool is_abandoned() const { return stopped_ || current_->cancelled; }
 
   SnapshotSenderOptions options_;
   const OpenChunkSource open_;
@@ -111,7 +113,6 @@ class SnapshotSender {
   bool stopped_ = false;
   std::deque<Request> queue_;
   std::optional<Request> current_;
-  bool current_cancelled_ = false;
   grpc::ClientContext* call_ = nullptr;  // of the current connection, to cancel it
   TransferStats stats_;
 
