@@ -34,12 +34,6 @@ constexpr auto kPingPause = std::chrono::seconds(5);
 // After the peer has said no: only an operator can change that.
 constexpr auto kRefusedPause = std::chrono::seconds(5);
 
-size_t SizeOfBatch(const EncodedMessage& batch) {
-  size_t size = batch.head.size();
-  for (const auto& piece : batch.rest) size += piece->size();
-  return size;
-}
-
 }  // namespace
 
 // The stream to the peer. All of its functions run while the link's mutex is held.
@@ -95,7 +89,7 @@ bool PeerLink::Send(const EncodedMessage& batch, size_t frames, bool need_stream
     return false;
   }
   if (!connected_) unaccepted_frames_ += frames;
-  if (connected_) stats_.sent_bytes += SizeOfBatch(batch);
+  if (connected_) stats_.sent_bytes += batch.size();
   call_->Send(batch);
   pulse_.OnSent(now);
   Flush();

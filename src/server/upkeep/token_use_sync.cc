@@ -3,11 +3,9 @@
 #include <pthread.h>
 
 #include <algorithm>
-#include <condition_variable>
 #include <cstdio>
 #include <fstream>
 #include <list>
-#include <mutex>
 #include <optional>
 #include <sstream>
 #include <utility>
@@ -15,6 +13,7 @@
 #include "common/files/new_file.h"
 #include "common/log.h"
 #include "common/sealed_record.h"
+#include "common/stop.h"
 #include "raft.grpc.pb.h"
 #include "server/net/peer_metadata.h"
 
@@ -55,13 +54,10 @@ void TokenUseSync::Stop() { thread_ = {}; }
 
 void TokenUseSync::Run(const std::stop_token& stop) {
   pthread_setname_np(pthread_self(), "token-uses");
-  std::mutex mutex;
-  std::condition_variable_any stopped;
-  std::unique_lock lock(mutex);
   while (!stop.stop_requested()) {
     const auto next = std::chrono::steady_clock::now() + period_;
     if (options_.auth_is_on()) AskOtherMembers(stop);
-    stopped.wait_until(lock, stop, next, [] { return false; });
+    WaitForStop(stop, next - std::chrono::steady_clock::now());
     Save();
   }
 }
