@@ -43,7 +43,9 @@ class FakeClient : public WatchClient {
   void Finish(const Status& status) override { finished = status; }
   bool CopiesEvents() const override { return copies_events; }
   Holder holder() const override { return owner; }
+  void CountWatches(int change) override { watches += change; }
 
+  int watches = 0;
   Holder owner;
   bool copies_events = false;
   bool takes_request = false;
@@ -65,6 +67,9 @@ class HubNode : public WatchIo, public store::ChangeObserver {
       : node(adjust, {}, {}, slices), hub(options, &node.store(), this, Rng(1)) {
     node.store().SetObserver(this);
   }
+
+  int64_t Revision() { return node.store().revision(); }
+  int64_t CompactRevision() { return node.store().compact_revision(); }
 
   void WantChanges(bool want) override { wants_changes = want; }
   void FillHeader(etcdserverpb::ResponseHeader* header) override { header->set_member_id(7); }

@@ -52,5 +52,20 @@ TEST(WatchShares, TheSameHoldsForTheirMemory) {
   EXPECT_LT(run.Take({3, 3}, 100'000), taken / 8);
 }
 
+TEST(WatchCountTest, AClientLearnsOfEachWatchThatComesOrGoes) {
+  FakeClient client;
+  HubNode node;
+  node.Open(&client);
+  for (const char* watch : {"key: 'a'", "key: 'b'", "key: 'c'", "key: 'z' range_end: 'a'"})
+    node.Create(&client, watch);
+  EXPECT_EQ(client.watches, 3) << "an empty range is refused";
+  node.hub.CancelForbidden(
+      &client, [](const WatchedKeys& keys) { return keys.key != "b"; }, InvalidArgument("no"));
+  EXPECT_EQ(client.watches, 2);
+  node.hub.Close(&client, Status::Ok());
+  EXPECT_EQ(client.watches, 0);
+  EXPECT_TRUE(node.hub.Clients().empty());
+}
+
 }  // namespace
 }  // namespace raftkv::server
