@@ -74,7 +74,7 @@ raftkv_library(raftkv_server
     snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc
     snapshot/backup_transfers.cc
     upkeep/token_use_sync.cc
-    http/gateway/answer_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
+    http/piece_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
     node/backup_disk.cc node/restore_report.cc node/relayed_call.cc
@@ -88,7 +88,7 @@ raftkv_library(raftkv_server
     # Last in their unit, because the resolver and cpp-httplib bring macros such as REFUSED with them.
     peer/srv_discovery.cc
     http/health.cc http/http_api.cc http/http_json.cc http/http_library.cc http/http_server.cc http/http_watch.cc
-    http/json_gateway.cc http/json_request.cc http/range_answer.cc http/range_pages.cc http/rest_list.cc http/web_page.cc
+    http/json_gateway.cc http/json_request.cc http/range_answer.cc http/rest_list.cc http/web_page.cc
     http/rest_decode.cc
     activity/journal_file.cc activity/trend_history.cc
   DEPENDS

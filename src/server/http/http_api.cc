@@ -104,7 +104,7 @@ void KeyHandlers::Get(const httplib::Request& request, httplib::Response& respon
   if (!target.ok()) return SendError(response, target.status());
   Status status;
   if (target->path == "/v1/kv" || target->path == "/v1/kv/") {
-    status = ListKeys(methods_, *target, response);
+    status = ListKeys(methods_, *target);
   } else if (target->path == kDecodePath) {
     const StatusOr<std::string> decoded =
         DecodeKey(*methods_, *target, CallerOf(*CurrentExchange().request));

@@ -1,7 +1,6 @@
 #include "server/http/http_watch.h"
 
 #include <limits>
-#include <mutex>
 #include <string>
 #include <utility>
 
@@ -11,6 +10,7 @@
 #include "server/http/http_json.h"
 #include "server/http/http_target.h"
 #include "server/http/long_text.h"
+#include "server/http/piece_queue.h"
 
 namespace raftkv::server {
 namespace {
@@ -132,8 +132,8 @@ HttpRefusal RefusalOfCanceledWatch(const etcdserverpb::WatchResponse& response) 
   return {401, "unauthenticated", text};
 }
 
-HttpAnswer PieceOf(const EncodedMessage& message, const WatchQuery& query) {
-  if (!message.deferred.empty()) return LargeRevisionPiece(message, query.keys_only);
+HttpAnswer PieceOf(const EncodedMessage& message, int64_t from, bool keys_only) {
+  if (!message.deferred.empty()) return LargeRevisionPiece(message, keys_only);
   const etcdserverpb::WatchResponse response = ParseWatchResponse(Join(message));
   const int64_t revision = response.header().revision();
   if (response.canceled() && response.compact_revision() == 0) {
@@ -146,137 +146,80 @@ HttpAnswer PieceOf(const EncodedMessage& message, const WatchQuery& query) {
   }
   if (response.created()) {
     return {.head = Head(revision),
-            .body = Position(query.from > 0 ? query.from - 1 : revision),
+            .body = Position(from > 0 ? from - 1 : revision),
             .end = HttpAnswer::End::kMore};
   }
-  return {
-      .body = response.events().empty() ? Position(revision) : Messages(response, query.keys_only),
-      .end = HttpAnswer::End::kMore};
+  return {.body = response.events().empty() ? Position(revision) : Messages(response, keys_only),
+          .end = HttpAnswer::End::kMore};
 }
 
 // --- The stream -------------------------------------------------------------------------------
 
-// One watch. Its calls and the client's connection hold it, and each may end first.
-class HttpWatch : public std::enable_shared_from_this<HttpWatch> {
+void EndWatchStream(PieceQueue* pieces, const Status& status) {
+  pieces->Push([reason = RefusalOf(status)](bool is_first) { return LastPiece(reason, !is_first); },
+               /*is_quick=*/false);
+}
+
+// The connection's end of a watch.
+class HttpWatch final : public HttpStream {
  public:
-  HttpWatch(NodeApi* api, WatchQuery query, const HttpRequest& request,
-            HttpStream::OnPiece on_piece)
-      : api_(api), query_(std::move(query)), on_piece_(std::move(on_piece)) {
-    context_ = CallerOf(request);
+  HttpWatch(NodeApi* api, const WatchQuery& query, const RequestContext& context, OnPiece on_piece)
+      : pieces_(std::make_shared<PieceQueue>(std::move(on_piece))),
+        call_(LocalStream::Start(
+            api->local_events(), *FindMethod(api->methods(), "/etcdserverpb.Watch/Watch"), context,
+            [pieces = pieces_, from = query.from,
+             keys_only = query.keys_only](EncodedMessage message) {
+              pieces->Push([from, keys_only, message = std::move(message)](
+                               bool) { return PieceOf(message, from, keys_only); },
+                           /*is_quick=*/false);
+            },
+            [pieces = pieces_](const Status& status) { EndWatchStream(pieces.get(), status); })) {
+    Create(api->methods(), query, context);
+  }
+  ~HttpWatch() override {
+    pieces_->Leave();
+    call_->Cancel();
   }
 
-  void Start() {
-    if (query_.from == 0) return Watch();
-    // A watch tells only later that its first revision is gone. A browser would connect again for
-    // ever then; after an error it does not.
-    etcdserverpb::RangeRequest range;
-    range.set_key(query_.keys.begin);
-    range.set_revision(query_.from);
-    range.set_serializable(true);
-    range.set_keys_only(true);
-    Call<etcdserverpb::RangeResponse>(
-        api_->methods(), "/etcdserverpb.KV/Range", std::move(range), context_,
-        [self = shared_from_this()](const Status& status, auto&&) {
-          if (status.ok() || status.reason() == Reason::kFutureRevision) return self->Watch();
-          self->OnEnd(status);
-        });
-  }
-
-  void Next() {
-    std::unique_lock lock(mutex_);
-    sending_ = false;
-    if (end_) return SendEnd();
-    const std::shared_ptr<LocalStream> call = call_;
-    lock.unlock();
-    call->Next();
+  void Next() override {
+    pieces_->Next();
+    call_->Next();
   }
 
   // Asks how far the watch has come, so that a client of quiet keys does not fall behind the compact
   // revision.
-  void AskForProgress() {
-    std::unique_lock lock(mutex_);
-    const std::shared_ptr<LocalStream> call = call_;
-    lock.unlock();
+  std::string Heartbeat() override {
     etcdserverpb::WatchRequest request;
     request.mutable_progress_request();
-    call->Send(request);
-  }
-
-  void Leave() {
-    std::unique_lock lock(mutex_);
-    on_piece_ = nullptr;
-    const std::shared_ptr<LocalStream> call = std::exchange(call_, nullptr);
-    lock.unlock();
-    if (call != nullptr) call->Cancel();
-  }
-
- private:
-  void Watch() {
-    const auto self = shared_from_this();
-    const std::shared_ptr<LocalStream> call = LocalStream::Start(
-        api_->local_events(), *FindMethod(api_->methods(), "/etcdserverpb.Watch/Watch"), context_,
-        [self](EncodedMessage message) { self->OnAnswer(std::move(message)); },
-        [self](const Status& status) { self->OnEnd(status); });
-    std::unique_lock lock(mutex_);
-    const bool has_left = on_piece_ == nullptr;
-    if (!has_left) call_ = call;
-    lock.unlock();
-    if (has_left) return call->Cancel();
-    etcdserverpb::WatchRequest request;
-    auto* create = request.mutable_create_request();
-    create->set_key(query_.keys.begin);
-    create->set_range_end(query_.keys.end);
-    create->set_start_revision(query_.from);
-    call->Send(request);
-  }
-
-  void OnAnswer(EncodedMessage message) {
-    std::lock_guard lock(mutex_);
-    has_head_ = true;
-    Send([self = shared_from_this(), message = std::move(message)] {
-      return PieceOf(message, self->query_);
-    });
-  }
-
-  void OnEnd(const Status& status) {
-    std::lock_guard lock(mutex_);
-    end_ = status;
-    if (!sending_) SendEnd();
-  }
-
-  // The functions below need the mutex.
-  void SendEnd() {
-    Send([reason = RefusalOf(*end_), has_head = has_head_] { return LastPiece(reason, has_head); });
-  }
-  void Send(std::function<HttpAnswer()> make) {
-    sending_ = true;
-    if (on_piece_ != nullptr) on_piece_(std::move(make), /*is_quick=*/false);
-  }
-
-  NodeApi* const api_;
-  const WatchQuery query_;
-  RequestContext context_;
-  std::mutex mutex_;
-  HttpStream::OnPiece on_piece_;       // null: the client has gone
-  std::shared_ptr<LocalStream> call_;  // while the client is there
-  bool has_head_ = false;              // the answer's head was sent
-  bool sending_ = false;               // a piece is on its way
-  std::optional<Status> end_;          // of the call
-};
-
-// The connection's end of a watch.
-class HttpWatchStream final : public HttpStream {
- public:
-  explicit HttpWatchStream(std::shared_ptr<HttpWatch> watch) : watch_(std::move(watch)) {}
-  ~HttpWatchStream() override { watch_->Leave(); }
-  void Next() override { watch_->Next(); }
-  std::string Heartbeat() override {
-    watch_->AskForProgress();
+    call_->Send(request);
     return ":\n\n";
   }
 
  private:
-  const std::shared_ptr<HttpWatch> watch_;
+  void Create(const Methods& methods, const WatchQuery& query, const RequestContext& context) {
+    etcdserverpb::WatchRequest request;
+    auto* create = request.mutable_create_request();
+    create->set_key(query.keys.begin);
+    create->set_range_end(query.keys.end);
+    create->set_start_revision(query.from);
+    if (query.from == 0) return call_->Send(request);
+    // A watch tells only later that its first revision is gone. A browser would connect again for
+    // ever then; after an error it does not.
+    etcdserverpb::RangeRequest range;
+    range.set_key(query.keys.begin);
+    range.set_revision(query.from);
+    range.set_serializable(true);
+    range.set_keys_only(true);
+    Call<etcdserverpb::RangeResponse>(
+        methods, "/etcdserverpb.KV/Range", std::move(range), context,
+        [pieces = pieces_, call = call_, request](const Status& status, auto&&) {
+          if (status.ok() || status.reason() == Reason::kFutureRevision) return call->Send(request);
+          EndWatchStream(pieces.get(), status);
+        });
+  }
+
+  const std::shared_ptr<PieceQueue> pieces_;
+  const std::shared_ptr<LocalStream> call_;
 };
 
 }  // namespace
@@ -293,10 +236,8 @@ std::optional<HttpRefusal> CheckHttpWatch(const HttpRequest& head) {
 
 std::unique_ptr<HttpStream> StartHttpWatch(NodeApi* api, const HttpRequest& request,
                                            HttpStream::OnPiece on_piece) {
-  const auto watch =
-      std::make_shared<HttpWatch>(api, *ParseWatchQuery(request), request, std::move(on_piece));
-  watch->Start();
-  return std::make_unique<HttpWatchStream>(watch);
+  return std::make_unique<HttpWatch>(api, *ParseWatchQuery(request), CallerOf(request),
+                                     std::move(on_piece));
 }
 
 }  // namespace raftkv::server

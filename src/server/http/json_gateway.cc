@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "server/http/gateway/calls.h"
-#include "server/http/gateway/long_json.h"
 #include "server/http/gateway/messages.h"
 #include "server/http/json_request.h"
 #include "server/http/range_answer.h"
 #include "server/http/wire/websocket.h"
+#include "store/mvcc/range_read.h"
 
 namespace raftkv::server {
 namespace {
@@ -43,35 +43,8 @@ bool MayReadMany(const std::string& body) {
           std::ranges::count(body, '{') > kObjectsMax);
 }
 
-// Lives until the method has answered.
-class JsonCall final : public ServerCall {
- public:
-  JsonCall(const Method& method, const std::string* body, RequestContext of_request)
-      : ServerCall(method.cost), body_(body) {
-    context = std::move(of_request);
-  }
-
-  bool Read(Message* request) override {
-    malformed_ = ParseJsonRequest(body_->empty() ? "{}" : *body_, request, &memory);
-    return malformed_.ok();
-  }
-  void OnFinish(const Status& status, AnyResponse* response) override {
-    const Status result = malformed_.ok() ? status : malformed_;
-    result_.set_value(result.ok() ? AnswerLater(response)
-                                  : [result] { return GatewayErrorAnswer(result); });
-    delete this;
-  }
-  std::future<std::function<HttpAnswer()>> result() { return result_.get_future(); }
-
- private:
-  const std::string* const body_;
-  Status malformed_;
-  std::promise<std::function<HttpAnswer()>> result_;
-};
-
-// Returns a page's part of {"header":...,"kvs":[...],"more":...,"count":...}, for a range of several
-// pages. Each has keys.
-std::string RangePageJson(RangePages::Page page, bool is_first, bool is_last) {
+// Returns a page's part of {"header":...,"kvs":[...],"more":...,"count":...}.
+std::string RangePageJson(etcdserverpb::RangeResponse page, bool is_first, bool is_last) {
   constexpr std::string_view kBeforeKeys = R"({"kvs":[)";
   constexpr std::string_view kAfterKeys = "]}";
   if (!is_first) page.clear_header();
@@ -81,14 +54,15 @@ std::string RangePageJson(RangePages::Page page, bool is_first, bool is_last) {
   return text;
 }
 
-HttpAnswer AnswerRange(RangePages pages) {
-  const StatusOr<RangePages::Page> first = pages.First();
-  if (!first.ok()) return GatewayErrorAnswer(first.status());
-  if (pages.is_done()) return JsonAnswer(200, ToJson(*first));
-  return AnswerInPages(*first, std::move(pages),
-                       {.headers = "", .page = RangePageJson, .error = [](const Status& status) {
-                          return GatewayError(status);
-                        }});
+HttpAnswer AnswerRangeCall(const Methods* methods, const etcdserverpb::RangeRequest& range,
+                           const HttpRequest& request) {
+  StatusOr<RequestContext> context = ContextOf(request);
+  if (!context.ok()) return GatewayErrorAnswer(context.status());
+  context->client_left = request.client_left.get();
+  const auto error = [](const Status& status) { return GatewayError(status); };
+  StatusOr<HttpAnswer> answer =
+      AnswerRange(methods, range, *std::move(context), {.page = RangePageJson, .error = error});
+  return answer.ok() ? *std::move(answer) : GatewayErrorAnswer(answer.status());
 }
 
 }  // namespace
@@ -148,21 +122,20 @@ HttpAnswer JsonGateway::Answer(const HttpRequest& request) const {
   }
   if (method == nullptr) return refuse(404, "Not Found");
   if (request.method != "POST" || request.wants_websocket) return refuse(405, "Method Not Allowed");
-  StatusOr<RequestContext> context = ContextOf(request);
-  if (!context.ok()) return GatewayErrorAnswer(context.status());
-  context->client_left = request.client_left.get();
   // A malformed range is refused below, like any other request.
   if (method->path == "/etcdserverpb.KV/Range") {
     CallMemory memory(method->cost);
     if (etcdserverpb::RangeRequest range;
         ParseJsonRequest(request.body, &range, &memory).ok() && store::IsInKeyOrder(range))
-      return AnswerRange({&api_->methods(), std::move(range), *std::move(context)});
+      return AnswerRangeCall(&api_->methods(), range, request);
   }
-  auto* call = new JsonCall(*method, &request.body, *std::move(context));
-  call->memory.SetHolder(request.origin.holder());
-  auto answer = call->result();
-  method->serve(call);
-  return answer.get()();
+  // The call has one response, whose JSON is made on this thread.
+  std::promise<std::function<HttpAnswer()>> response;
+  std::future<std::function<HttpAnswer()>> make_answer = response.get_future();
+  const auto call = StartGatewayCall(
+      api_, *method, request,
+      [&](std::function<HttpAnswer()> make, bool) { response.set_value(std::move(make)); });
+  return make_answer.get()();
 }
 
 std::unique_ptr<HttpStream> JsonGateway::Open(const HttpRequest& request,

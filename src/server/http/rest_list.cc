@@ -43,7 +43,8 @@ StatusOr<etcdserverpb::RangeRequest> ParseListQuery(const Target& target) {
 }
 
 // Returns a page's part of {"kvs":[...],"more":...,"next":...,"revision":...}.
-std::string ListJson(bool with_values, const RangePages::Page& page, bool is_first, bool is_last) {
+std::string ListJson(bool with_values, const etcdserverpb::RangeResponse& page, bool is_first,
+                     bool is_last) {
   std::string text = is_first ? R"({"kvs":[)" : "";
   for (int i = 0; i < page.kvs_size(); ++i) {
     if (i > 0 || !is_first) text += ',';
@@ -57,25 +58,20 @@ std::string ListJson(bool with_values, const RangePages::Page& page, bool is_fir
 
 }  // namespace
 
-Status ListKeys(const Methods* methods, const Target& target, httplib::Response& response) {
-  RAFTKV_ASSIGN_OR_RETURN(etcdserverpb::RangeRequest range, ParseListQuery(target));
-  const auto to_json = std::bind_front(ListJson, /*with_values=*/!range.keys_only());
+Status ListKeys(const Methods* methods, const Target& target) {
+  RAFTKV_ASSIGN_OR_RETURN(const etcdserverpb::RangeRequest range, ParseListQuery(target));
   HttpExchange& exchange = CurrentExchange();
   RequestContext context = CallerOf(*exchange.request);
   context.client_left = exchange.request->client_left.get();
-  RangePages pages(methods, std::move(range), std::move(context));
-  RAFTKV_ASSIGN_OR_RETURN(const RangePages::Page first, pages.First());
-  const std::string revision = std::to_string(first.header().revision());
-  if (pages.is_done()) {
-    response.set_header("X-Raftkv-Revision", revision);
-    response.set_content(to_json(first, /*is_first=*/true, /*is_last=*/true), "application/json");
-    return Status::Ok();
-  }
-  exchange.answer =
-      AnswerInPages(first, std::move(pages),
-                    {.headers = "Accept-Ranges: none\r\nX-Raftkv-Revision: " + revision + "\r\n",
-                     .page = to_json,
-                     .error = [](const Status& status) { return ErrorJson(RefusalOf(status)); }});
+  const auto fields = [](const etcdserverpb::ResponseHeader& header) {
+    return "Accept-Ranges: none\r\nX-Raftkv-Revision: " + std::to_string(header.revision()) +
+           "\r\n";
+  };
+  const RangeFormat format{
+      .page = std::bind_front(ListJson, /*with_values=*/!range.keys_only()),
+      .error = [](const Status& status) { return ErrorJson(RefusalOf(status)); },
+      .fields = fields};
+  RAFTKV_ASSIGN_OR_RETURN(exchange.answer, AnswerRange(methods, range, std::move(context), format));
   return Status::Ok();
 }
 

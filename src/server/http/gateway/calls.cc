@@ -2,18 +2,19 @@
 
 #include <google/protobuf/descriptor.h>
 
-#include <optional>
+#include <functional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "common/check.h"
 #include "common/etcd_errors.h"
 #include "server/api/local_stream.h"
-#include "server/http/gateway/answer_queue.h"
 #include "server/http/gateway/long_json.h"
 #include "server/http/gateway/messages.h"
 #include "server/http/json_request.h"
+#include "server/http/piece_queue.h"
 #include "server/http/wire/websocket.h"
 
 namespace raftkv::server {
@@ -34,6 +35,59 @@ std::unique_ptr<Message> NewMessage(const google::protobuf::Descriptor* type) {
   return std::unique_ptr<Message>(
       google::protobuf::MessageFactory::generated_factory()->GetPrototype(type)->New());
 }
+
+std::string JsonLine(std::string_view field, std::string text) {
+  text.insert(0, "{\"" + std::string(field) + "\":").append("}\n");
+  return text;
+}
+
+HttpAnswer LinePiece(std::string line, HttpAnswer::End end, bool is_first) {
+  HttpAnswer piece{.body = std::move(line), .end = end};
+  if (!is_first) return piece;
+  // Without that header, nginx would hold events back until its buffer is full.
+  piece.head = HttpHead{200, std::string(kJsonFields) + "X-Accel-Buffering: no\r\n"};
+  return piece;
+}
+
+// Turns the answers and the end of a call into pieces of an HTTP answer.
+class AnswerQueue final : public PieceQueue {
+ public:
+  // `in_lines`: any number of messages may come.
+  AnswerQueue(HttpStream::OnPiece on_piece, bool in_lines)
+      : PieceQueue(std::move(on_piece)), in_lines_(in_lines) {}
+
+  void Add(std::function<std::string()> to_json, bool is_quick) {
+    auto make = [in_lines = in_lines_, to_json = std::move(to_json)](bool is_first) {
+      if (!in_lines) return JsonAnswer(200, to_json());
+      return LinePiece(JsonLine("result", to_json()), HttpAnswer::End::kMore, is_first);
+    };
+    Push(std::move(make), is_quick);
+  }
+
+  // Adds a WatchResponse with deferred events. It is never the first message of its stream.
+  void AddLarge(EncodedMessage events) {
+    auto make = [events = std::move(events)](bool) {
+      return MessageInParts(EventsAsJsonLine(events), [](const Status& status) {
+        return HttpAnswer{.body = JsonLine("error", GatewayStreamError(status))};
+      });
+    };
+    Push(std::move(make), /*is_quick=*/false);
+  }
+
+  // Does nothing for an OK status if the one answer that there was has said it all.
+  void End(const Status& status) {
+    if (status.ok() && !in_lines_) return;
+    auto make = [in_lines = in_lines_, status](bool is_first) {
+      if (!status.ok() && (is_first || !in_lines)) return GatewayErrorAnswer(status);
+      return LinePiece(status.ok() ? "" : JsonLine("error", GatewayStreamError(status)),
+                       HttpAnswer::End::kComplete, is_first);
+    };
+    Push(std::move(make), /*is_quick=*/true);
+  }
+
+ private:
+  const bool in_lines_;
+};
 
 // A call of a method with one request. It deletes itself when the method has finished.
 class QueuedCall final : public ServerCall {
@@ -95,7 +149,9 @@ class GatewayCall final : public HttpStream {
       Start(request.body, /*more_follows=*/false);
       return;
     }
-    answers_->Begin(AcceptWebSocket(request));
+    const HttpAnswer opening{
+        .head = AcceptWebSocket(request), .body = "", .end = HttpAnswer::End::kMore};
+    answers_->Push([opening](bool) { return opening; }, /*is_quick=*/true);
   }
   ~GatewayCall() override {
     answers_->Leave();

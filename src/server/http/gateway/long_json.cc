@@ -88,10 +88,10 @@ static LongText ResponseAsJson(google::protobuf::Message* rest, std::vector<Enco
   return FillLists(ToJson(*rest), places, std::move(lists), KeysAsJson);
 }
 
-std::function<HttpAnswer()> AnswerLater(AnyResponse* response) {
+PieceQueue::Make AnswerLater(AnyResponse* response) {
   const std::shared_ptr<google::protobuf::Message> fields(response->fields()->New());
   fields->GetReflection()->Swap(response->fields(), fields.get());
-  return [fields, lists = response->TakeLists()]() mutable {
+  return [fields, lists = response->TakeLists()](bool) mutable {
     if (lists.empty()) return JsonAnswer(200, ToJson(*fields));
     HttpAnswer answer =
         AnswerInParts(ResponseAsJson(fields.get(), std::move(lists)), HttpAnswer::End::kComplete);
