@@ -74,7 +74,7 @@ raftkv_library(raftkv_server
     snapshot/snapshot_receiver.cc snapshot/snapshot_sender.cc
     snapshot/backup_transfers.cc
     upkeep/token_use_sync.cc
-    http/piece_queue.cc http/gateway/calls.cc http/gateway/messages.cc http/http_ports.cc
+    http/piece_queue.cc http/gateway/calls.cc http/gateway/messages.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
     node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
     node/backup_disk.cc node/restore_report.cc node/relayed_call.cc

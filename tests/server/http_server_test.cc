@@ -14,7 +14,6 @@
 #include <mutex>
 
 #include "server/admission/rooms/turns.h"
-#include "server/http/http_ports.h"
 #include "server/test_certificates.h"
 
 namespace raftkv::server {
@@ -236,7 +235,7 @@ class Client {
 class HttpServerTest : public testing::TestWithParam<bool> {
  protected:
   void Start(const HttpLimits& limits = {}) {
-    server_ = std::make_unique<HttpPorts>(limits, &handler_, INT_MAX, certificates_.server());
+    server_ = std::make_unique<HttpServer>(limits, &handler_, INT_MAX, certificates_.server());
     const auto ports = server_->Listen({{"127.0.0.1", 0, GetParam()}});
     ASSERT_TRUE(ports.ok()) << ports.status();
     address_.sin_family = AF_INET;
@@ -256,7 +255,7 @@ class HttpServerTest : public testing::TestWithParam<bool> {
   const TestCertificates certificates_;
   sockaddr_in address_{};
   EchoHandler handler_;
-  std::unique_ptr<HttpPorts> server_;
+  std::unique_ptr<HttpServer> server_;
 };
 
 INSTANTIATE_TEST_SUITE_P(WithoutTlsAndWith, HttpServerTest, testing::Bool());
@@ -423,7 +422,7 @@ TEST_P(HttpServerTest, AClientMaySpeakAtTheMomentAtWhichItGivesWay) {
   clients.front().Send("GET ");
   std::array<int, 2> ends{};
   ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
-  server_->server()->Take(rpc::Accepted::Plain(ends[0]));
+  server_->Take(rpc::Accepted::Plain(ends[0]));
   handler_.LetGo();
   EXPECT_EQ(clients.front().ReadToEnd(), "");
   ExpectAnswer();

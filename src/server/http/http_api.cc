@@ -517,14 +517,14 @@ StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
   // Idle connections give way before they take the last descriptors of gRPC's clients.
   const int connections = std::max(descriptors.clients_end / 8 * 7, kHttpConnectionsMin);
   http->api_handler_ = std::make_unique<ApiHandler>(Serves::kAll, options, api, metrics);
-  http->api_ =
-      std::make_unique<HttpPorts>(LimitsFor(options, memory, connections), http->api_handler_.get(),
-                                  descriptors.http_end, certificates, api->recorder().room());
+  http->api_ = std::make_unique<HttpServer>(LimitsFor(options, memory, connections),
+                                            http->api_handler_.get(), descriptors.http_end,
+                                            certificates, api->recorder().room());
   RAFTKV_RETURN_IF_ERROR(InFlag("--listen-http-urls or --listen-client-http-urls",
                                 http->api_->Listen(options.listen_http_urls)));
   if (options.listen_metrics_urls.empty()) return http;
   http->health_handler_ = std::make_unique<ApiHandler>(Serves::kHealthOnly, options, api, metrics);
-  http->health_ = std::make_unique<HttpPorts>(
+  http->health_ = std::make_unique<HttpServer>(
       LimitsFor(options, memory, std::max(connections / 8, kMonitorConnectionsMin)),
       http->health_handler_.get(), descriptors.monitors_end, certificates, api->recorder().room());
   RAFTKV_RETURN_IF_ERROR(
@@ -533,8 +533,6 @@ StatusOr<std::unique_ptr<HttpApi>> HttpApi::Start(const ServerOptions& options,
 }
 
 HttpApi::~HttpApi() = default;
-
-HttpServer* HttpApi::server() { return api_->server(); }
 
 void HttpApi::Stop(std::chrono::system_clock::time_point deadline) {
   api_->Stop(deadline);

@@ -10,7 +10,7 @@
 #include "server/admission/rooms/memory_budget.h"
 #include "server/api/node_api.h"
 #include "server/config/options.h"
-#include "server/http/http_ports.h"
+#include "server/http/http_server.h"
 
 namespace raftkv::server {
 
@@ -28,7 +28,7 @@ class HttpApi {
   ~HttpApi();  // Stops serving at once.
 
   // Returns the server to which the client port passes what is not gRPC.
-  HttpServer* server();
+  HttpServer* server() { return api_.get(); }
 
   // Takes no more requests, finishes those under way, and cuts off what is not finished by
   // `deadline`. Idempotent.
@@ -38,11 +38,11 @@ class HttpApi {
   HttpApi();
 
   std::unique_ptr<HttpHandler> api_handler_;
-  std::unique_ptr<HttpPorts> api_;
+  std::unique_ptr<HttpServer> api_;
   // Serves --listen-metrics-urls, if there are any. It is a separate server, so that monitoring
   // gets answers even if the other one is overloaded.
   std::unique_ptr<HttpHandler> health_handler_;
-  std::unique_ptr<HttpPorts> health_;
+  std::unique_ptr<HttpServer> health_;
 };
 
 }  // namespace raftkv::server

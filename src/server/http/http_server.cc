@@ -1,5 +1,6 @@
 #include "server/http/http_server.h"
 
+#include <functional>
 #include <future>
 #include <utility>
 
@@ -11,12 +12,33 @@
 
 namespace raftkv::server {
 
-HttpServer::HttpServer(const HttpLimits& limits, const HttpHandler* handler)
-    : resources_(limits, handler) {
+HttpServer::HttpServer(const HttpLimits& limits, const HttpHandler* handler, int descriptors_end,
+                       const tls::CertificateFiles* certificates,
+                       std::shared_ptr<ConnectionRoom> room)
+    : certificates_(certificates),
+      connections_("HTTP", descriptors_end, limits.memory, std::move(room)),
+      resources_(limits, handler) {
+  http2_buffers_.memory = limits.memory;
   resources_.loop.Start("http-sockets");
 }
 
-HttpServer::~HttpServer() { Stop(); }
+HttpServer::~HttpServer() { Stop(std::chrono::system_clock::now()); }
+
+StatusOr<std::vector<int>> HttpServer::Listen(const std::vector<Url>& urls) {
+  if (urls.empty()) return std::vector<int>();
+  Port port;
+  RAFTKV_ASSIGN_OR_RETURN(port.acceptor,
+                          ConnectionAcceptor::Listen(urls, &connections_, {certificates_}));
+  port.http2 = std::make_unique<MethodServer>(
+      no_methods_, &resources_.loop, /*message_bytes_max=*/0, TakeHttp2(), MethodServer::kStallMax,
+      resources_.limits.connections / 2, &http2_buffers_);
+  port.acceptor->ExpectNoGrpc();
+  port.acceptor->SetHttp(std::bind_front(&HttpServer::Take, this),
+                         std::bind_front(&MethodServer::Take, port.http2.get()));
+  port.acceptor->Start();
+  ports_.push_back(std::move(port));
+  return ports_.back().acceptor->ports();
+}
 
 void HttpServer::Take(rpc::Accepted accepted) {
   std::lock_guard lock(mutex_);
@@ -43,7 +65,7 @@ void HttpServer::Add(rpc::Accepted accepted) {
   origin.client->SetSlot(accepted.slot);
   const auto connection = std::make_shared<Http1Connection>(&resources_, &clients_,
                                                             std::move(accepted), std::move(origin));
-  clients_.Add(connection, /*is_connection=*/true, slot);
+  clients_.Add(connection, slot);
   connection->Start();
 }
 
@@ -76,8 +98,10 @@ void HttpServer::Drain(std::chrono::system_clock::time_point deadline) {
   }
 }
 
-void HttpServer::Stop() {
-  Drain(std::chrono::system_clock::now());
+void HttpServer::Stop(std::chrono::system_clock::time_point deadline) {
+  for (const Port& port : ports_) port.acceptor->Stop();
+  Drain(deadline);
+  for (const Port& port : ports_) port.http2->Shutdown(deadline);
   // The threads post their results, so the loop ends last.
   resources_.threads.Stop();
   resources_.piece_threads.Stop();

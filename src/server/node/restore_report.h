@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "server/config/options.h"
-#include "server/http/http_ports.h"
+#include "server/http/http_server.h"
 #include "start/decide.h"
 
 namespace raftkv::server {
@@ -29,7 +29,7 @@ class RestoreReport {
   start::Decision decision_;
   uint64_t bytes_read_ = 0;
   const std::unique_ptr<HttpHandler> probes_;
-  HttpPorts ports_;
+  HttpServer ports_;
   std::jthread teller_;
 };
 

@@ -4,18 +4,18 @@
 
 namespace raftkv::server {
 
-void HttpClients::Add(std::shared_ptr<AnswerSink> client, bool is_connection, rpc::Slot* slot) {
-  if (is_connection) ++connections_;
+void HttpClients::Add(std::shared_ptr<AnswerSink> client, rpc::Slot* slot) {
+  if (client->is_connection()) ++connections_;
   AnswerSink* const key = client.get();
   std::lock_guard lock(mutex_);
-  entries_.emplace(key, Entry{std::move(client), is_connection, slot, idle_.end()});
+  entries_.emplace(key, Entry{std::move(client), slot, idle_.end()});
 }
 
 void HttpClients::Remove(AnswerSink* client) {
   const auto entry = entries_.find(client);
   if (entry == entries_.end()) return;
   SetIdle(client, false);
-  if (entry->second.is_connection) --connections_;
+  if (client->is_connection()) --connections_;
   // Destroyed after the lock is released, because that may let other requests go on.
   const std::shared_ptr<AnswerSink> removed = std::move(entry->second.client);
   std::lock_guard lock(mutex_);

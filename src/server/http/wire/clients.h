@@ -18,7 +18,7 @@ namespace raftkv::server {
 class HttpClients {
  public:
   // Keeps a client alive until Remove. `slot` is that of a connection, which keeps it alive.
-  void Add(std::shared_ptr<AnswerSink> client, bool is_connection, rpc::Slot* slot = nullptr);
+  void Add(std::shared_ptr<AnswerSink> client, rpc::Slot* slot = nullptr);
   void Remove(AnswerSink* client);
 
   // Says whether the server waits for a client's request. If so, it is the last one to give way.
@@ -38,7 +38,6 @@ class HttpClients {
  private:
   struct Entry {
     std::shared_ptr<AnswerSink> client;
-    bool is_connection;
     rpc::Slot* slot;
     std::list<AnswerSink*>::iterator idle_place;
   };

@@ -113,7 +113,7 @@ void Http2Request::Begin(HttpRequest request) {
   if (clients_->is_stopping()) {
     return Send(resources_->Refuse(request, {503, "unavailable", "the node is stopping"}));
   }
-  clients_->Add(shared_from_this(), /*is_connection=*/false);
+  clients_->Add(shared_from_this());
   exchange_ = Exchange::Begin(resources_, std::move(request), this);
 }
 
