@@ -136,8 +136,7 @@ class GatewayCall final : public HttpStream {
         described_(method.serve_stream ? DescriptorOf(method) : nullptr),
         holder_(request.origin.holder()),
         client_left_(request.client_left),
-        answers_(std::make_shared<AnswerQueue>(
-            std::move(on_piece), described_ ? described_->server_streaming() : method.streams)) {
+        answers_(std::make_shared<AnswerQueue>(std::move(on_piece), method.streams)) {
     StatusOr<RequestContext> context = ContextOf(request);
     if (!context.ok()) {
       answers_->End(context.status());
