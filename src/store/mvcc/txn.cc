@@ -80,11 +80,7 @@ Status Transaction::Put(const etcdserverpb::PutRequest& request, std::string_vie
                         etcdserverpb::PutResponse* response) {
   // As in etcd, the lease is looked for before the key here, and after it within a transaction.
   RAFTKV_RETURN_IF_ERROR(CheckLease(request));
-  if (KeepsSomething(request)) {
-    std::optional<KeyVersion> previous;
-    RAFTKV_RETURN_IF_ERROR(view_->GetWithoutValue(request.key(), bounds_.revision, &previous));
-    if (!previous) return ErrKeyNotFound();
-  }
+  RAFTKV_RETURN_IF_ERROR(CheckKeptKey(request));
   return ExecutePut(request, value, response);
 }
 
@@ -169,11 +165,15 @@ Status Transaction::Run(const TxnRequest& request, etcdserverpb::TxnResponse* re
   // As in etcd, every compare, nested ones too, is decided on the state before the transaction;
   // then all puts of the branches taken are checked, then all ranges; only then is anything done.
   RAFTKV_RETURN_IF_ERROR(Decide(request));
-  next_ = 0;
-  RAFTKV_RETURN_IF_ERROR(CheckBranch(request, &Transaction::CheckPut));
-  next_ = 0;
-  RAFTKV_RETURN_IF_ERROR(CheckBranch(request, &Transaction::CheckRange));
-  next_ = 0;
+  for (const RequestOp* op : taken_) {
+    if (!op->has_request_put()) continue;
+    RAFTKV_RETURN_IF_ERROR(CheckKeptKey(op->request_put()));
+    RAFTKV_RETURN_IF_ERROR(CheckLease(op->request_put()));
+  }
+  for (const RequestOp* op : taken_) {
+    if (!op->has_request_range()) continue;
+    RAFTKV_RETURN_IF_ERROR(CheckReadRevision(op->request_range().revision(), bounds_));
+  }
   RAFTKV_RETURN_IF_ERROR(Execute(request, response));
   response->mutable_header()->set_revision(bounds().revision);
   return Status::Ok();
@@ -181,19 +181,7 @@ Status Transaction::Run(const TxnRequest& request, etcdserverpb::TxnResponse* re
 
 StatusOr<std::vector<const RequestOp*>> Transaction::TakenOps(const TxnRequest& request) {
   RAFTKV_RETURN_IF_ERROR(Decide(request));
-  std::vector<const RequestOp*> taken;
-  AddTakenOps(request, &taken);
-  return taken;
-}
-
-void Transaction::AddTakenOps(const TxnRequest& request, std::vector<const RequestOp*>* taken) {
-  for (const RequestOp& op : NextBranch(request)) {
-    if (op.has_request_txn()) {
-      AddTakenOps(op.request_txn(), taken);
-    } else {
-      taken->push_back(&op);
-    }
-  }
+  return std::move(taken_);
 }
 
 Status Transaction::Decide(const TxnRequest& request) {
@@ -204,7 +192,11 @@ Status Transaction::Decide(const TxnRequest& request) {
   }
   path_.push_back(all);
   for (const RequestOp& op : all ? request.success() : request.failure()) {
-    if (op.has_request_txn()) RAFTKV_RETURN_IF_ERROR(Decide(op.request_txn()));
+    if (op.has_request_txn()) {
+      RAFTKV_RETURN_IF_ERROR(Decide(op.request_txn()));
+    } else {
+      taken_.push_back(&op);
+    }
   }
   return Status::Ok();
 }
@@ -231,32 +223,12 @@ StatusOr<bool> Transaction::Holds(const Compare& compare) {
   return compare.target() != Compare::VALUE && Satisfies(compare, KeyVersion{});
 }
 
-const Transaction::Ops& Transaction::NextBranch(const TxnRequest& request, bool* succeeded) {
-  const bool taken = path_[next_++];
-  if (succeeded != nullptr) *succeeded = taken;
-  return taken ? request.success() : request.failure();
-}
-
-Status Transaction::CheckBranch(const TxnRequest& request, OpCheck check) {
-  for (const RequestOp& op : NextBranch(request)) {
-    if (op.has_request_txn()) {
-      RAFTKV_RETURN_IF_ERROR(CheckBranch(op.request_txn(), check));
-    } else {
-      RAFTKV_RETURN_IF_ERROR((this->*check)(op));
-    }
-  }
-  return Status::Ok();
-}
-
-Status Transaction::CheckPut(const RequestOp& op) {
-  if (!op.has_request_put()) return Status::Ok();
-  const auto& request = op.request_put();
-  if (KeepsSomething(request)) {
-    std::optional<KeyVersion> previous;
-    RAFTKV_RETURN_IF_ERROR(view_->GetWithoutValue(request.key(), bounds_.revision, &previous));
-    if (!previous) return ErrKeyNotFound();
-  }
-  return CheckLease(request);
+// A put can keep the value or the lease only of a key that exists.
+Status Transaction::CheckKeptKey(const etcdserverpb::PutRequest& request) {
+  if (!KeepsSomething(request)) return Status::Ok();
+  std::optional<KeyVersion> previous;
+  RAFTKV_RETURN_IF_ERROR(view_->GetWithoutValue(request.key(), bounds_.revision, &previous));
+  return previous ? Status::Ok() : ErrKeyNotFound();
 }
 
 Status Transaction::CheckLease(const etcdserverpb::PutRequest& request) const {
@@ -264,17 +236,11 @@ Status Transaction::CheckLease(const etcdserverpb::PutRequest& request) const {
   return ErrLeaseNotFound();
 }
 
-Status Transaction::CheckRange(const RequestOp& op) {
-  if (!op.has_request_range()) return Status::Ok();
-  return CheckReadRevision(op.request_range().revision(), bounds_);
-}
-
 Status Transaction::Execute(const TxnRequest& request, etcdserverpb::TxnResponse* response) {
-  bool succeeded = false;
-  const Ops& ops = NextBranch(request, &succeeded);
+  const bool succeeded = path_[next_++];
   response->set_succeeded(succeeded);
   under_way_.push_back(response);
-  for (const RequestOp& op : ops) {
+  for (const RequestOp& op : succeeded ? request.success() : request.failure()) {
     RAFTKV_RETURN_IF_ERROR(ExecuteOp(op, response->add_responses()));
     if (room_.given_up()) FreeAnswers();
   }

@@ -52,19 +52,11 @@ class Transaction {
   const AnswerRoom& room() const { return room_; }
 
  private:
-  using Ops = google::protobuf::RepeatedPtrField<etcdserverpb::RequestOp>;
-  using OpCheck = Status (Transaction::*)(const etcdserverpb::RequestOp&);
-
   ReadBounds bounds() const;
 
   Status Decide(const etcdserverpb::TxnRequest& request);
   StatusOr<bool> Holds(const etcdserverpb::Compare& compare);
-  const Ops& NextBranch(const etcdserverpb::TxnRequest& request, bool* succeeded = nullptr);
-  void AddTakenOps(const etcdserverpb::TxnRequest& request,
-                   std::vector<const etcdserverpb::RequestOp*>* taken);
-  Status CheckBranch(const etcdserverpb::TxnRequest& request, OpCheck check);
-  Status CheckPut(const etcdserverpb::RequestOp& op);
-  Status CheckRange(const etcdserverpb::RequestOp& op);
+  Status CheckKeptKey(const etcdserverpb::PutRequest& request);
   Status CheckLease(const etcdserverpb::PutRequest& request) const;
   Status Execute(const etcdserverpb::TxnRequest& request, etcdserverpb::TxnResponse* response);
   Status ExecuteOp(const etcdserverpb::RequestOp& op, etcdserverpb::ResponseOp* response);
@@ -81,6 +73,7 @@ class Transaction {
   // which they stand in the branches taken. `next_` is the next one to look at.
   std::vector<bool> path_;
   size_t next_ = 0;
+  std::vector<const etcdserverpb::RequestOp*> taken_;  // of those branches, without transactions
   AnswerRoom room_;
   RangeShortcuts shortcuts_;                           // none if it may write
   std::vector<etcdserverpb::TxnResponse*> under_way_;  // being filled in; the outermost first
