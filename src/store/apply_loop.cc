@@ -76,20 +76,20 @@ ApplyLoop::Waiter ApplyLoop::TakeWaiter() {
 }
 
 void ApplyLoop::SwitchTo(uint64_t staged_id, Index index) {
-  RAFTKV_CHECK(mailbox_.Push(Switch{staged_id, index}),
+  RAFTKV_CHECK(mailbox_.Push(Task([=, this] { CarryOutSwitch(staged_id, index); })),
                "a snapshot was installed in a stopped apply loop");
 }
 
 void ApplyLoop::WhenCompacted(int64_t revision, std::function<void(bool compacted)> done) {
-  // Push takes its argument even when it fails, so the callback is shared with us until then.
-  auto shared = std::make_shared<std::function<void(bool)>>(std::move(done));
-  if (!mailbox_.Push(CompactedWaiter{revision, [shared](bool ok) { (*shared)(ok); }})) {
-    (*shared)(false);
-  }
+  // Push takes its argument even when it fails, so the task gets a copy of the callback.
+  Task wait = [this, revision, done]() mutable {
+    compacted_waiters_.emplace(revision, std::move(done));
+  };
+  if (!mailbox_.Push(std::move(wait))) done(false);
 }
 
 void ApplyLoop::LimitCompaction(std::function<bool()> has_room) {
-  (void)mailbox_.Push(CompactionLimit{std::move(has_room)});
+  (void)mailbox_.Push(Task([this, limit = std::move(has_room)] { has_room_ = limit; }));
 }
 
 void ApplyLoop::Stop() {
@@ -112,12 +112,8 @@ void ApplyLoop::Run() {
     for (Item& item : items) {
       if (auto* batch = std::get_if<ApplyBatch>(&item)) {
         TakeBatch(std::move(*batch));
-      } else if (auto* compacted = std::get_if<CompactedWaiter>(&item)) {
-        compacted_waiters_.emplace(compacted->revision, std::move(compacted->done));
-      } else if (auto* change = std::get_if<Switch>(&item)) {
-        CarryOut(*change);
-      } else if (auto* limit = std::get_if<CompactionLimit>(&item)) {
-        compaction_limit_ = std::move(*limit);
+      } else {
+        std::get<Task>(item)();
       }
     }
     ApplyPending();
@@ -128,7 +124,7 @@ void ApplyLoop::Run() {
       const KeyWrites writes = store_->key_writes();
       pacer.OnWrites(writes.puts + writes.deletes, now);
       // A client or a defragmentation waits for the compaction, or the disk is nearly full.
-      if (!compacted_waiters_.empty() || compaction_limit_.has_room) pacer.Hurry();
+      if (!compacted_waiters_.empty() || has_room_) pacer.Hurry();
       if (now >= pacer.next_step()) {
         const int64_t before = store_->applied().compacted_to;
         store_->CompactStep(pacer.StepVersions(now));
@@ -149,13 +145,12 @@ void ApplyLoop::TakeBatch(ApplyBatch batch) {
     // An expiry is applied alone, so that its cost is known and earlier writes don't wait for it.
     const bool is_expiry = IsExpiry(batch.entries[i]);
     if (is_expiry) ApplyPending();
-    if (waiter < batch.waiters.size() && batch.waiters[waiter].first == i) {
-      pending_.waiters.emplace_back(pending_.entries.size(), nullptr);
-      ++waiter;
-    }
+    const bool is_awaited = waiter < batch.waiters.size() && batch.waiters[waiter].first == i;
+    if (is_awaited) ++waiter;
+    awaited_.push_back(is_awaited);
     pending_bytes_ += EntryBytes(batch.entries[i]);
-    pending_.entries.push_back(std::move(batch.entries[i]));
-    if (is_expiry || pending_.entries.size() >= options_.batch_entries_max ||
+    pending_.push_back(std::move(batch.entries[i]));
+    if (is_expiry || pending_.size() >= options_.batch_entries_max ||
         pending_bytes_ >= options_.batch_bytes_max) {
       ApplyPending();
     }
@@ -164,58 +159,53 @@ void ApplyLoop::TakeBatch(ApplyBatch batch) {
 }
 
 void ApplyLoop::ApplyPending() {
-  if (pending_.entries.empty()) return;
-  if (options_.before_batch) options_.before_batch(pending_.entries.back().position());
-  awaited_.assign(pending_.entries.size(), false);
-  for (const auto& [position, callback] : pending_.waiters) awaited_[position] = true;
-  results_.resize(pending_.entries.size());
-  size_t applied = 0;
-  size_t answered = 0;
-  while (applied < pending_.entries.size()) ApplySome(&applied, &answered);
-  pending_.entries.clear();
-  pending_.waiters.clear();
+  if (pending_.empty()) return;
+  if (options_.before_batch) options_.before_batch(pending_.back().position());
+  results_.resize(pending_.size());
+  for (size_t next = 0; next < pending_.size();) next = ApplySome(next);
+  pending_.clear();
+  awaited_.clear();
   pending_bytes_ = 0;
   results_.clear();
   AnswerWaiters();
 }
 
-// One RocksDB batch. `applied` and `answered`: how many pending entries and waiters are done with.
-void ApplyLoop::ApplySome(size_t* applied, size_t* answered) {
+// Applies one RocksDB batch of the pending entries. Returns the position after its last one.
+size_t ApplyLoop::ApplySome(size_t first) {
   const Clock::time_point start = Clock::now();
   const uint64_t cpu_start = CpuUs();
-  const size_t first = *applied;
-  *applied = store_->ApplySome(pending_.entries, first, awaited_, &results_);
+  const size_t end = store_->ApplySome(pending_, first, awaited_, &results_);
   const uint64_t cpu_us = CpuUs() - cpu_start;
   apply_cpu_us_.fetch_add(cpu_us, std::memory_order_relaxed);
-  if (IsExpiry(pending_.entries[first])) last_expiry_cpu_us_ = cpu_us;
-  const Index last = pending_.entries[*applied - 1].index;
+  if (IsExpiry(pending_[first])) last_expiry_cpu_us_ = cpu_us;
+  const Index last = pending_[end - 1].index;
   // Before any callback: who hears that an entry is applied may ask for it at once.
   time_ms_.store(store_->applied().time_ms);
   applied_index_.store(last.value());
   MeteredWork::NoteProgress(WorkKind::kApply);
   const auto took = std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - start);
-  auto& waiters = pending_.waiters;
-  for (; *answered < waiters.size() && waiters[*answered].first < *applied; ++*answered) {
-    TakeWaiter().Answer(std::move(results_[waiters[*answered].first]));
+  for (size_t i = first; i < end; ++i) {
+    if (awaited_[i]) TakeWaiter().Answer(std::move(results_[i]));
   }
   // The next batch may have large answers too.
-  if (*applied < pending_.entries.size()) {
-    for (size_t i = first; i < *applied; ++i) results_[i] = {};
+  if (end < pending_.size()) {
+    for (size_t i = first; i < end; ++i) results_[i] = {};
   }
   if (on_applied_) on_applied_(last, static_cast<uint64_t>(took.count()));
+  return end;
 }
 
 // A waiter for a compaction gets its answer from the new state as well: its compact revision is no
 // lower than the one that was waited for, and the walk towards it goes on there.
-void ApplyLoop::CarryOut(const Switch& change) {
+void ApplyLoop::CarryOutSwitch(uint64_t staged_id, Index index) {
   ApplyPending();  // what was submitted before; its waiters want their results
   const Clock::time_point start = Clock::now();
-  store_->SwitchTo(change.staged_id);
+  store_->SwitchTo(staged_id);
   const AppliedRecord state = store_->applied();
   const Index applied = state.position.index;
-  RAFTKV_CHECK(applied == change.index,
-               "the snapshot of index " + std::to_string(change.index.value()) +
-                   " turned out to be of index " + std::to_string(applied.value()));
+  RAFTKV_CHECK(applied == index, "the snapshot of index " + std::to_string(index.value()) +
+                                     " turned out to be of index " +
+                                     std::to_string(applied.value()));
   time_ms_.store(state.time_ms);
   applied_index_.store(applied.value());
   const auto took = std::chrono::duration_cast<std::chrono::microseconds>(Clock::now() - start);
@@ -239,8 +229,7 @@ void ApplyLoop::FailWaiters() {
 
 bool ApplyLoop::CompactionPending() const {
   const AppliedRecord applied = store_->applied();
-  return applied.compacted_to < applied.compact_revision &&
-         (!compaction_limit_.has_room || compaction_limit_.has_room());
+  return applied.compacted_to < applied.compact_revision && (!has_room_ || has_room_());
 }
 
 }  // namespace raftkv::store

@@ -107,25 +107,15 @@ class ApplyLoop {
       if (callback) callback(std::move(result));
     }
   };
-  struct CompactedWaiter {
-    int64_t revision = 0;
-    std::function<void(bool)> done;
-  };
-  struct Switch {
-    uint64_t staged_id = 0;
-    Index index;
-  };
-  struct CompactionLimit {
-    std::function<bool()> has_room;
-  };
-  using Item = std::variant<ApplyBatch, CompactedWaiter, Switch, CompactionLimit>;
+  using Task = std::function<void()>;  // runs on the apply thread, in its turn among the batches
+  using Item = std::variant<ApplyBatch, Task>;
 
   void Run();
   void TakeBatch(ApplyBatch batch);
   Waiter TakeWaiter();
   void ApplyPending();
-  void ApplySome(size_t* applied, size_t* answered);
-  void CarryOut(const Switch& change);
+  size_t ApplySome(size_t first);
+  void CarryOutSwitch(uint64_t staged_id, Index index);
   void AnswerWaiters();
   void FailWaiters();
   bool CompactionPending() const;
@@ -143,14 +133,14 @@ class ApplyLoop {
   std::atomic<uint64_t> apply_cpu_us_{0};
   std::atomic<uint64_t> last_expiry_cpu_us_{0};
 
-  // Used by the apply thread only: entries taken from the mailbox and not yet applied, with their
-  // callbacks, and the callbacks that wait for a revision.
-  ApplyBatch pending_;
+  // Used by the apply thread only: entries taken from the mailbox and not yet applied, and the
+  // callbacks that wait for a revision.
+  std::vector<Entry> pending_;
   size_t pending_bytes_ = 0;
   std::vector<bool> awaited_;  // by position in pending_
   std::vector<ApplyResult> results_;
   std::multimap<int64_t, std::function<void(bool)>> compacted_waiters_;
-  CompactionLimit compaction_limit_;
+  std::function<bool()> has_room_;  // see LimitCompaction
 
   std::mutex stop_mutex_;  // held by callers of Stop
   std::thread thread_;     // last: it uses all of the above
