@@ -6,48 +6,32 @@
 #include "common/check.h"
 #include "common/etcd_errors.h"
 #include "common/mutation.h"
-#include "rules.pb.h"
+#include "store/mvcc/growth.h"
 #include "store/rights/authorize.h"
 
 namespace raftkv::store {
 
-template <typename Request>
-Status RightsApplier::Check(const Command& command, const Request& request) const {
-  if (!state().enabled()) return Status::Ok();
+StatusOr<const Rights*> RightsApplier::LimitedRightsOf(const Command& command) const {
+  if (!state().enabled()) return nullptr;
   // The command was sent before authentication was turned on.
   if (!command.caller) return ErrUserEmpty();
-  if (command.caller->is_member() || Mutated(Mutation::kRightsAtArrival)) return Status::Ok();
+  if (command.caller->is_member() || Mutated(Mutation::kRightsAtArrival)) return nullptr;
   const User* user = state().FindUser(command.caller->user);
   if (user == nullptr) return ErrPermissionDenied();
   const uint64_t credential = command.caller->credential;
   if (credential != 0 && credential != user->credential) return ErrInvalidAuthToken();
-  return user->rights->is_root ? Status::Ok() : CheckRights(*user->rights, request);
+  return user->rights->is_root ? nullptr : user->rights.get();
 }
 
-template Status RightsApplier::Check(const Command&, const etcdserverpb::PutRequest&) const;
-template Status RightsApplier::Check(const Command&, const etcdserverpb::DeleteRangeRequest&) const;
-template Status RightsApplier::Check(const Command&, const etcdserverpb::TxnRequest&) const;
-template Status RightsApplier::Check(const Command&, const etcdserverpb::CompactionRequest&) const;
-template Status RightsApplier::Check(const Command&, const etcdserverpb::AlarmRequest&) const;
-template Status RightsApplier::Check(const Command&, const etcdserverpb::LeaseGrantRequest&) const;
-template Status RightsApplier::Check(const Command&, const etcdserverpb::LeaseRevokeRequest&) const;
-template Status RightsApplier::Check(const Command&, const rights::Change&) const;
-template Status RightsApplier::Check(const Command&, const raftkvpb::RaiseCommand&) const;
-template Status RightsApplier::Check(const Command&, const raftkvpb::CopyRequest&) const;
-template Status RightsApplier::Check(const Command&, const raftkvpb::ProtectCopyRequest&) const;
-template Status RightsApplier::Check(const Command&, const raftkvpb::RuleChange&) const;
-
 Status RightsApplier::CheckLease(const Rights& rights, int64_t id) const {
-  return leases_->HasKeyOutside(id, rights.writes) ? ErrPermissionDenied() : Status::Ok();
+  return id != 0 && leases_->HasKeyOutside(id, rights.writes) ? ErrPermissionDenied()
+                                                              : Status::Ok();
 }
 
 Status RightsApplier::CheckRights(const Rights& rights,
                                   const etcdserverpb::PutRequest& request) const {
-  Status status = Authorize(rights, request);
-  ForEachLease(request, [&](int64_t id) {
-    if (status.ok()) status = CheckLease(rights, id);
-  });
-  return status;
+  RAFTKV_RETURN_IF_ERROR(Authorize(rights, request));
+  return CheckLease(rights, request.lease());
 }
 
 Status RightsApplier::CheckRights(const Rights& rights,
@@ -58,8 +42,8 @@ Status RightsApplier::CheckRights(const Rights& rights,
 Status RightsApplier::CheckRights(const Rights& rights,
                                   const etcdserverpb::TxnRequest& request) const {
   Status status = Authorize(rights, request);
-  ForEachLease(request, [&](int64_t id) {
-    if (status.ok()) status = CheckLease(rights, id);
+  ForEachPut(request, [&](const etcdserverpb::PutRequest& put) {
+    if (status.ok()) status = CheckLease(rights, put.lease());
   });
   return status;
 }

@@ -7,7 +7,6 @@
 #include <rocksdb/write_batch.h>
 
 #include "common/status.h"
-#include "revisions.pb.h"
 #include "rights.pb.h"
 #include "rpc.pb.h"
 #include "store/records/applied_record.h"
@@ -29,7 +28,10 @@ class RightsApplier {
 
   // Returns an error if the command must not be applied, else OK. `request` is the command's body.
   template <typename Request>
-  Status Check(const Command& command, const Request& request) const;
+  Status Check(const Command& command, const Request& request) const {
+    RAFTKV_ASSIGN_OR_RETURN(const Rights* const limited, LimitedRightsOf(command));
+    return limited == nullptr ? Status::Ok() : CheckRights(*limited, request);
+  }
 
   // Makes a change, and writes its records to `batch`.
   Status Change(const rights::Change& change, rocksdb::ColumnFamilyHandle* kv,
@@ -44,6 +46,8 @@ class RightsApplier {
  private:
   const AuthState& state() const { return changed_ ? *changed_ : *before_; }
 
+  // Returns the rights of the command's user, or null if the command may do everything.
+  StatusOr<const Rights*> LimitedRightsOf(const Command& command) const;
   Status CheckRights(const Rights& rights, const etcdserverpb::PutRequest& request) const;
   Status CheckRights(const Rights& rights, const etcdserverpb::DeleteRangeRequest& request) const;
   Status CheckRights(const Rights& rights, const etcdserverpb::TxnRequest& request) const;
@@ -52,7 +56,7 @@ class RightsApplier {
   // Refuses all other requests, because they need the role root.
   Status CheckRights(const Rights& rights, const google::protobuf::Message& request) const;
   // Checks that the user may write all keys of the lease. A user needs this right to revoke the
-  // lease or to attach a key to it.
+  // lease or to attach a key to it. An `id` of 0 means no lease.
   Status CheckLease(const Rights& rights, int64_t id) const;
 
   const std::shared_ptr<const AuthState> before_;

@@ -1,11 +1,9 @@
 // Tests which requests a user with certain rights may make.
 #include "store/rights/authorize.h"
 
-#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <string>
-#include <vector>
 
 #include "common/etcd_errors.h"
 #include "store/store_harness.h"
@@ -110,18 +108,6 @@ TEST(Authorize, TheRightToOneKeyIsNoneToWatchFromItOn) {
   EXPECT_EQ(Authorize(rights, watch), ErrPermissionDenied());
   rights.reads.Add("k", std::string(1, '\0'));
   EXPECT_EQ(Authorize(rights, watch), Status::Ok());
-}
-
-TEST(Authorize, TheLeasesOfAllPutsAreFound) {
-  std::vector<int64_t> leases;
-  const VisitLease visit = [&](int64_t id) { leases.push_back(id); };
-  ForEachLease(Proto<etcdserverpb::TxnRequest>(R"(
-      success { request_put { key: 'a' lease: 1 } }
-      success { request_put { key: 'b' } }
-      success { request_txn { failure { request_put { key: 'c' lease: -2 } } } }
-      failure { request_put { key: 'a' lease: 3 } })"),
-               visit);
-  EXPECT_THAT(leases, testing::UnorderedElementsAre(1, -2, 3));
 }
 
 }  // namespace

@@ -193,6 +193,21 @@ TEST_F(RightsApplierTest, ALeaseWithKeysOfOthersIsTheirs) {
   EXPECT_EQ(PutAs(As("u"), "a", 5), ErrLeaseNotFound());
 }
 
+TEST_F(RightsApplierTest, TheLeasesOfAllPutsAreChecked) {
+  const auto txn = Proto<etcdserverpb::TxnRequest>(R"(
+      success { request_put { key: 'a' lease: 1 } }
+      success { request_put { key: 'a1' } }
+      success { request_txn { failure { request_put { key: 'a2' lease: -2 } } } }
+      failure { request_put { key: 'a' lease: 3 } })");
+  for (const int64_t lease : {1, -2, 3, 4}) ASSERT_EQ(GrantLease(As("root"), lease), Status::Ok());
+  for (const int64_t lease : {1, -2, 3, 4}) {
+    ASSERT_EQ(PutAs(As("root"), "d", lease), Status::Ok());
+    EXPECT_EQ(node_.ApplyAs(As("u"), CommandType::kTxn, txn).status,
+              lease == 4 ? Status::Ok() : ErrPermissionDenied())
+        << "the foreign key has lease " << lease;
+  }
+}
+
 // The lease's keys count as they are at each command, also within a batch.
 TEST_F(RightsApplierTest, ALeaseThatGetsAKeyInTheSameBatch) {
   ASSERT_EQ(GrantLease(As("root"), 5), Status::Ok());

@@ -59,17 +59,4 @@ Status Authorize(const Rights& rights, const etcdserverpb::WatchCreateRequest& r
   return Allow(rights.is_root || rights.reads.Covers(key, request.range_end()));
 }
 
-void ForEachLease(const etcdserverpb::PutRequest& request, const VisitLease& visit) {
-  if (request.lease() != 0) visit(request.lease());
-}
-
-void ForEachLease(const etcdserverpb::TxnRequest& request, const VisitLease& visit) {
-  for (const auto* branch : {&request.success(), &request.failure()}) {
-    for (const RequestOp& op : *branch) {
-      if (op.has_request_put()) ForEachLease(op.request_put(), visit);
-      if (op.has_request_txn()) ForEachLease(op.request_txn(), visit);
-    }
-  }
-}
-
 }  // namespace raftkv::store

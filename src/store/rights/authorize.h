@@ -5,9 +5,6 @@
 // of a lease are checked elsewhere (rights_applier.h).
 #pragma once
 
-#include <cstdint>
-#include <functional>
-
 #include "common/status.h"
 #include "rpc.pb.h"
 #include "store/rights/auth_state.h"
@@ -22,11 +19,5 @@ Status Authorize(const Rights& rights, const etcdserverpb::DeleteRangeRequest& r
 // Checks both branches of the transaction, whichever will run.
 Status Authorize(const Rights& rights, const etcdserverpb::TxnRequest& request);
 Status Authorize(const Rights& rights, const etcdserverpb::WatchCreateRequest& request);
-
-// Receives the id of a lease.
-using VisitLease = std::function<void(int64_t)>;
-// Calls `visit` with each lease to which the request attaches a key; a lease may come twice.
-void ForEachLease(const etcdserverpb::PutRequest& request, const VisitLease& visit);
-void ForEachLease(const etcdserverpb::TxnRequest& request, const VisitLease& visit);
 
 }  // namespace raftkv::store
