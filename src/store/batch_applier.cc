@@ -195,6 +195,16 @@ void BatchApplier::Transact(bool answer_wanted, const Function& write, ApplyResu
   }
 }
 
+template <typename Request, typename Response, typename Function>
+void BatchApplier::CarryOut(const Command& command, ApplyResult* result, const Function& change) {
+  const auto* request = ParseAllowed<Request>(command, result);
+  if (request == nullptr) return;
+  auto* response = &result->response.emplace<Response>();
+  Status status = change(*request, response);
+  response->mutable_header()->set_revision(writer_.begin_revision());
+  SetStatus(std::move(status), result);
+}
+
 bool BatchApplier::WouldSpoilCopy(const Command& command) {
   switch (command.type) {
     case CommandType::kPut:
@@ -224,112 +234,71 @@ void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResu
   }
   switch (command.type) {
     case CommandType::kPut:
-      ExecutePut(command, answer_wanted, result);
-      break;
+      return ExecutePut(command, answer_wanted, result);
     case CommandType::kDeleteRange:
-      Write(command, answer_wanted, &Transaction::DeleteRange, result);
-      break;
+      return Write(command, answer_wanted, &Transaction::DeleteRange, result);
     case CommandType::kTxn:
-      Write(command, answer_wanted, &Transaction::Run, result);
-      break;
-    case CommandType::kCompact: {
-      const auto* request = ParseAllowed<etcdserverpb::CompactionRequest>(command, result);
-      if (request == nullptr) break;
-      auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
-      SetStatus(Compact(request->revision(), response), result);
-      break;
-    }
+      return Write(command, answer_wanted, &Transaction::Run, result);
+    case CommandType::kCompact:
+      return CarryOut<etcdserverpb::CompactionRequest>(
+          command, result, [&](const auto& request, auto*) { return Compact(request.revision()); });
     case CommandType::kMemberAttributes:
-      StoreMember(Parse<etcdserverpb::Member>(command));
-      break;
-    case CommandType::kAlarm: {
-      const auto* request = ParseAllowed<etcdserverpb::AlarmRequest>(command, result);
-      if (request == nullptr) break;
-      ChangeAlarms(*request, &result->response.emplace<etcdserverpb::AlarmResponse>());
-      break;
-    }
-    case CommandType::kSessionLimits: {
-      const StatusOr<SessionLimits> limits = DecodeSessionLimits(command.body);
-      RAFTKV_CHECK(limits.ok(), limits.status().ToString());
-      applied_.session_limits = *limits;
-      break;
-    }
-    case CommandType::kLeaseGrant: {
-      const auto* request = ParseAllowed<etcdserverpb::LeaseGrantRequest>(command, result);
-      if (request == nullptr) break;
-      auto* response = &result->response.emplace<etcdserverpb::LeaseGrantResponse>();
-      SetStatus(lease_applier_.Grant(*request, response), result);
-      break;
-    }
-    case CommandType::kLeaseRevoke: {
-      const auto* request = ParseAllowed<etcdserverpb::LeaseRevokeRequest>(command, result);
-      if (request == nullptr) break;
-      auto* response = &result->response.emplace<etcdserverpb::LeaseRevokeResponse>();
-      SetStatus(lease_applier_.Revoke(request->id(), LeaseEndRoom::Of(command), response), result);
-      break;
-    }
-    case CommandType::kLeaseExpire: {
-      const StatusOr<LeaseExpiry> expiry = DecodeLeaseExpiry(command.body);
-      RAFTKV_CHECK(expiry.ok(), expiry.status().ToString());
-      lease_applier_.Expire(*expiry, LeaseEndRoom::Of(command));
-      break;
-    }
-    case CommandType::kLeaseCheckpoint: {
-      const StatusOr<LeaseCheckpoint> checkpoint = DecodeLeaseCheckpoint(command.body);
-      RAFTKV_CHECK(checkpoint.ok(), checkpoint.status().ToString());
-      lease_applier_.Checkpoint(*checkpoint);
-      break;
-    }
-    case CommandType::kAuth: {
-      const auto* change = ParseAllowed<rights::Change>(command, result);
-      if (change == nullptr) break;
-      auto* response = &result->response.emplace<etcdserverpb::AuthStatusResponse>();
-      response->mutable_header()->set_revision(writer_.begin_revision());
-      SetStatus(rights_applier_.Change(*change, writer_.kv(), writer_.batch()), result);
-      break;
-    }
-    case CommandType::kRaiseRevision: {
-      const auto* raise = ParseAllowed<raftkvpb::RaiseCommand>(command, result);
-      if (raise == nullptr) break;
-      RaiseRevision(*raise);
-      auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
-      response->mutable_header()->set_revision(writer_.begin_revision());
-      break;
-    }
-    case CommandType::kCopy: {
-      const auto* request = ParseAllowed<raftkvpb::CopyRequest>(command, result);
-      if (request == nullptr) break;
-      auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
-      SetStatus(copy_applier_.Copy(*request, response), result);
-      break;
-    }
-    case CommandType::kProtectCopy: {
-      const auto* request = ParseAllowed<raftkvpb::ProtectCopyRequest>(command, result);
-      if (request == nullptr) break;
-      auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
-      response->mutable_header()->set_revision(writer_.begin_revision());
-      SetStatus(copy_applier_.Protect(request->source()), result);
-      break;
-    }
-    case CommandType::kRule: {
-      const auto* change = ParseAllowed<raftkvpb::RuleChange>(command, result);
-      if (change == nullptr) break;
-      auto* response = &result->response.emplace<etcdserverpb::CompactionResponse>();
-      response->mutable_header()->set_revision(writer_.begin_revision());
-      SetStatus(ChangeRule(*change), result);
-      break;
-    }
+      return StoreMember(Parse<etcdserverpb::Member>(command));
+    case CommandType::kAlarm:
+      return CarryOut<etcdserverpb::AlarmRequest, etcdserverpb::AlarmResponse>(
+          command, result, [&](const auto& request, auto* response) {
+            ChangeAlarms(request, response);
+            return Status::Ok();
+          });
+    case CommandType::kSessionLimits:
+      applied_.session_limits = DecodeSessionLimits(command.body).value();
+      return;
+    case CommandType::kLeaseGrant:
+      return CarryOut<etcdserverpb::LeaseGrantRequest, etcdserverpb::LeaseGrantResponse>(
+          command, result, [&](const auto& request, auto* response) {
+            response->set_id(request.id());
+            response->set_ttl(request.ttl());
+            return lease_applier_.Grant(request);
+          });
+    case CommandType::kLeaseRevoke:
+      return CarryOut<etcdserverpb::LeaseRevokeRequest, etcdserverpb::LeaseRevokeResponse>(
+          command, result, [&](const auto& request, auto*) {
+            return lease_applier_.Revoke(request.id(), LeaseEndRoom::Of(command));
+          });
+    case CommandType::kLeaseExpire:
+      return lease_applier_.Expire(DecodeLeaseExpiry(command.body).value(),
+                                   LeaseEndRoom::Of(command));
+    case CommandType::kLeaseCheckpoint:
+      return lease_applier_.Checkpoint(DecodeLeaseCheckpoint(command.body).value());
+    case CommandType::kAuth:
+      return CarryOut<rights::Change, etcdserverpb::AuthStatusResponse>(
+          command, result, [&](const auto& change, auto*) {
+            return rights_applier_.Change(change, writer_.kv(), writer_.batch());
+          });
+    case CommandType::kRaiseRevision:
+      return CarryOut<raftkvpb::RaiseCommand>(command, result, [&](const auto& raise, auto*) {
+        RaiseRevision(raise);
+        return Status::Ok();
+      });
+    case CommandType::kCopy:
+      return CarryOut<raftkvpb::CopyRequest>(
+          command, result, [&](const auto& request, auto*) { return copy_applier_.Copy(request); });
+    case CommandType::kProtectCopy:
+      return CarryOut<raftkvpb::ProtectCopyRequest>(
+          command, result,
+          [&](const auto& request, auto*) { return copy_applier_.Protect(request.source()); });
+    case CommandType::kRule:
+      return CarryOut<raftkvpb::RuleChange>(
+          command, result, [&](const auto& change, auto*) { return ChangeRule(change); });
   }
 }
 
-Status BatchApplier::Compact(int64_t revision, etcdserverpb::CompactionResponse* response) {
-  const int64_t current = writer_.begin_revision();
+Status BatchApplier::Compact(int64_t revision) {
   // Like etcd, the first compaction of all may ask for revision 0, which changes nothing.
   const bool nothing_to_do = revision == 0 && applied_.compact_revision == 0;
   if (revision <= applied_.compact_revision && !nothing_to_do) return ErrCompacted();
-  if (revision > current) return ErrFutureRevision();
+  if (revision > writer_.begin_revision()) return ErrFutureRevision();
   applied_.compact_revision = revision;
-  response->mutable_header()->set_revision(current);
   return Status::Ok();
 }
 
@@ -408,7 +377,6 @@ void BatchApplier::Configure(const Entry& entry) {
 // lowers those of every member, and then of every type where none is given.
 void BatchApplier::ChangeAlarms(const etcdserverpb::AlarmRequest& request,
                                 etcdserverpb::AlarmResponse* response) {
-  response->mutable_header()->set_revision(writer_.begin_revision());
   const auto answer = [this, response](const Alarm& alarm) {
     answer_bytes_ += sizeof(etcdserverpb::AlarmMember);
     etcdserverpb::AlarmMember* member = response->add_alarms();

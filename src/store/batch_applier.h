@@ -82,13 +82,18 @@ class BatchApplier {
   // Calls `write` with a Transaction and the response to fill in.
   template <typename Response, typename Function>
   void Transact(bool answer_wanted, const Function& write, ApplyResult* result);
+  // Carries out a command that needs no Transaction. Calls `change` with the request and the response
+  // to fill in, and then sets the revision in the header. The default response has only a header.
+  template <typename Request, typename Response = etcdserverpb::CompactionResponse,
+            typename Function>
+  void CarryOut(const Command& command, ApplyResult* result, const Function& change);
   template <typename Request>
   const Request& Parse(const Command& command);
   // Returns the request in the command. If its user may not make it, returns null and puts the
   // error into `result`.
   template <typename Request>
   const Request* ParseAllowed(const Command& command, ApplyResult* result);
-  Status Compact(int64_t revision, etcdserverpb::CompactionResponse* response);
+  Status Compact(int64_t revision);
   void RaiseRevision(const raftkvpb::RaiseCommand& raise);
   Status ChangeRule(const raftkvpb::RuleChange& change);
   void StoreMember(const etcdserverpb::Member& member);

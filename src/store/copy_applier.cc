@@ -54,14 +54,10 @@ Status ErrReadOnlyCopy() {
           "'raftkvctl migrate'"};
 }
 
-Status CopyApplier::Copy(const raftkvpb::CopyRequest& request,
-                         etcdserverpb::CompactionResponse* response) {
+Status CopyApplier::Copy(const raftkvpb::CopyRequest& request) {
   RAFTKV_RETURN_IF_ERROR(CheckMayCopy(request));
-  if (request.after() == writer_->begin_revision()) {
-    RAFTKV_RETURN_IF_ERROR(request.part() != 0 ? StorePart(request) : AppendAll(request));
-  }
-  response->mutable_header()->set_revision(writer_->begin_revision());
-  return Status::Ok();
+  if (request.after() != writer_->begin_revision()) return Status::Ok();
+  return request.part() != 0 ? StorePart(request) : AppendAll(request);
 }
 
 Status CopyApplier::Protect(uint64_t source) {
@@ -95,10 +91,10 @@ Status CopyApplier::CheckMayCopy(const raftkvpb::CopyRequest& request) const {
 Status CopyApplier::StorePart(const raftkvpb::CopyRequest& request) {
   const uint32_t number = request.part();
   parts_of_batch_[number] = &request.part_changes();
-  const std::string record = EncodeCopyPart(number, request.part_changes().SerializeAsString());
-  RAFTKV_RETURN_IF_ERROR(
-      FromRocksDb(writer_->batch()->Put(writer_->kv(), CopyPartKey(number), record),
-                  "kv: store a part of a revision"));
+  const std::string key = CopyPartKey(number);
+  const std::string record = EncodeRecord(key, request.part_changes().SerializeAsString());
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(writer_->batch()->Put(writer_->kv(), key, record),
+                                     "kv: store a part of a revision"));
   return StoreMark(CopyMark{request.source(), request.after(), number, is_read_only()});
 }
 
@@ -127,8 +123,7 @@ Status CopyApplier::AppendAll(const raftkvpb::CopyRequest& request) {
   applied_->compact_revision =
       std::max(applied_->compact_revision, std::min(request.compact_revision(), reached));
   for (const etcdserverpb::LeaseGrantRequest& lease : request.leases()) {
-    etcdserverpb::LeaseGrantResponse unused;
-    (void)leases_->Grant(lease, &unused);  // it fails only if the lease exists
+    (void)leases_->Grant(lease);  // it fails only if the lease exists
   }
   if (request.finish()) return StoreMark(std::nullopt);
   return StoreMark(CopyMark{request.source(), reached, /*parts=*/0, is_read_only()});

@@ -33,7 +33,7 @@ class CopyApplier {
       : db_(db), writer_(writer), leases_(leases), applied_(applied), mark_(*mark) {}
 
   // `request` must be valid, and must live as long as the writer.
-  Status Copy(const raftkvpb::CopyRequest& request, etcdserverpb::CompactionResponse* response);
+  Status Copy(const raftkvpb::CopyRequest& request);
 
   // Makes the copy of the cluster `source` read-only until it is finished.
   Status Protect(uint64_t source);

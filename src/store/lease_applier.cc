@@ -12,8 +12,7 @@
 
 namespace raftkv::store {
 
-Status LeaseApplier::Grant(const etcdserverpb::LeaseGrantRequest& request,
-                           etcdserverpb::LeaseGrantResponse* response) {
+Status LeaseApplier::Grant(const etcdserverpb::LeaseGrantRequest& request) {
   if (leases_->Find(request.id())) return ErrLeaseExists();
   const Lease lease{
       .id = request.id(), .ttl_s = request.ttl(), .granted = applied_->position.index};
@@ -21,18 +20,13 @@ Status LeaseApplier::Grant(const etcdserverpb::LeaseGrantRequest& request,
   ++applied_->leases;
   ++applied_->leases_granted;
   events_.push_back({LeaseEvent::Kind::kGranted, lease, LeaseOwnerOf(request)});
-  response->mutable_header()->set_revision(writer_->begin_revision());
-  response->set_id(lease.id);
-  response->set_ttl(lease.ttl_s);
   return Status::Ok();
 }
 
-Status LeaseApplier::Revoke(int64_t id, LeaseEndRoom room,
-                            etcdserverpb::LeaseRevokeResponse* response) {
+Status LeaseApplier::Revoke(int64_t id, LeaseEndRoom room) {
   const std::optional<Lease> lease = leases_->Find(id);
   if (!lease) return ErrLeaseNotFound();
   End(*lease, &room);
-  response->mutable_header()->set_revision(writer_->begin_revision());
   return Status::Ok();
 }
 

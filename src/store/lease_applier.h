@@ -29,8 +29,7 @@ struct LeaseEndRoom {
   }
 };
 
-// The apply thread owns this object, which lives for one batch. The functions set the revision in
-// the header of their response.
+// The apply thread owns this object, which lives for one batch.
 //
 // If a lease has more keys than its command has room for, the command deletes the first keys and marks
 // the lease as ending. Further revokes or expiries delete the rest.
@@ -40,10 +39,9 @@ class LeaseApplier {
   LeaseApplier(LeaseTable* leases, BatchWriter* writer, AppliedRecord* applied)
       : leases_(leases), writer_(writer), applied_(applied) {}
 
-  Status Grant(const etcdserverpb::LeaseGrantRequest& request,
-               etcdserverpb::LeaseGrantResponse* response);
+  Status Grant(const etcdserverpb::LeaseGrantRequest& request);
   // Deletes the lease and, in one revision, its keys in byte order.
-  Status Revoke(int64_t id, LeaseEndRoom room, etcdserverpb::LeaseRevokeResponse* response);
+  Status Revoke(int64_t id, LeaseEndRoom room);
   // Revokes each lease of the list, each in a revision of its own.
   void Expire(const LeaseExpiry& expiry, LeaseEndRoom room);
   void Checkpoint(const LeaseCheckpoint& checkpoint);

@@ -432,12 +432,11 @@ TEST_F(LargeLeaseTest, GoesInSeveralRevisions) {
   for (const char* key : {"a", "b", "c", "d", "e"}) Put(key, 7);
   applied_ = node_.store().applied();
   const int64_t before = applied_.revision;
-  etcdserverpb::LeaseRevokeResponse response;
   std::vector<LeaseEvent> events =
-      With([&](LeaseApplier* applier) { ASSERT_TRUE(applier->Revoke(7, kRoom, &response).ok()); });
+      With([&](LeaseApplier* applier) { ASSERT_TRUE(applier->Revoke(7, kRoom).ok()); });
   ASSERT_EQ(events.size(), 1u);
   EXPECT_EQ(events[0].kind, LeaseEvent::Kind::kEnding);
-  EXPECT_EQ(response.header().revision(), before + 1);
+  EXPECT_EQ(applied_.revision, before + 1);
   EXPECT_TRUE(Find(7).ending);
   EXPECT_THAT(StoredKeys(7), ElementsAre("c", "d", "e"));
   LeaseTable leases(node_.engine().db(), node_.engine().kv(), &no_index_, &slices_);

@@ -29,11 +29,7 @@ Status DecodeUserKey(std::string_view key, std::string_view* name) {
 }
 
 std::string EncodeAuthRecord(std::string_view key, const google::protobuf::MessageLite& message) {
-  std::string out;
-  BeginRecord(&out);
-  (void)message.AppendToString(&out);
-  SealRecord(key, &out);
-  return out;
+  return EncodeRecord(key, message.SerializeAsString());
 }
 
 Status DecodeAuthRecord(std::string_view key, std::string_view bytes,

@@ -44,12 +44,4 @@ std::string CopyPartKey(uint32_t number) {
   return key;
 }
 
-std::string EncodeCopyPart(uint32_t number, std::string_view changes) {
-  std::string record;
-  BeginRecord(&record);
-  record.append(changes);
-  SealRecord(CopyPartKey(number), &record);
-  return record;
-}
-
 }  // namespace raftkv::store

@@ -27,6 +27,5 @@ std::string EncodeCopyMark(const CopyMark& mark);
 StatusOr<CopyMark> DecodeCopyMark(std::string_view key, std::string_view bytes);
 
 std::string CopyPartKey(uint32_t number);
-std::string EncodeCopyPart(uint32_t number, std::string_view changes);
 
 }  // namespace raftkv::store

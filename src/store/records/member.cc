@@ -28,11 +28,7 @@ Status DecodeMemberKey(std::string_view key, NodeId* node) {
 std::string ConfigKey() { return std::string(1, kConfigKind); }
 
 std::string EncodeMemberRecord(std::string_view key, std::string_view member) {
-  std::string out;
-  BeginRecord(&out);
-  out.append(member);
-  SealRecord(key, &out);
-  return out;
+  return EncodeRecord(key, member);
 }
 
 StatusOr<std::string_view> DecodeMemberRecord(std::string_view key, std::string_view bytes) {
@@ -42,11 +38,7 @@ StatusOr<std::string_view> DecodeMemberRecord(std::string_view key, std::string_
 }
 
 std::string EncodeConfigRecord(const Membership& membership) {
-  std::string out;
-  BeginRecord(&out);
-  out.append(EncodeMembership(membership));
-  SealRecord(ConfigKey(), &out);
-  return out;
+  return EncodeRecord(ConfigKey(), EncodeMembership(membership));
 }
 
 StatusOr<Membership> DecodeConfigRecord(std::string_view bytes) {

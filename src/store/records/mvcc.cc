@@ -324,12 +324,7 @@ StatusOr<AppliedRecord> DecodeAppliedRecord(std::string_view bytes) {
   return record;
 }
 
-std::string EncodeEmptyRecord(std::string_view key) {
-  std::string out;
-  BeginRecord(&out);
-  SealRecord(key, &out);
-  return out;
-}
+std::string EncodeEmptyRecord(std::string_view key) { return EncodeRecord(key, ""); }
 
 Status DecodeEmptyRecord(std::string_view key, std::string_view bytes) {
   std::string_view body;

@@ -41,6 +41,14 @@ void SealRecord(std::string_view key, std::string* out, std::string_view rest) {
   StoreLittleEndian(out->data() + 1, rest.empty() ? crc : ExtendCrc32c(crc, rest));
 }
 
+std::string EncodeRecord(std::string_view key, std::string_view body) {
+  std::string out;
+  BeginRecord(&out);
+  out.append(body);
+  SealRecord(key, &out);
+  return out;
+}
+
 // The version comes first: a record of a newer format may have another checksum.
 Status OpenRecord(std::string_view key, std::string_view bytes, std::string_view* body) {
   if (bytes.size() < kRecordHeaderBytes) {

@@ -17,6 +17,8 @@ void BeginRecord(std::string* out);
 // Fills in the CRC of the record in `out`. `rest` is the end of the body, if the caller keeps that
 // part outside `out`.
 void SealRecord(std::string_view key, std::string* out, std::string_view rest = {});
+// Does both for a body that is ready.
+std::string EncodeRecord(std::string_view key, std::string_view body);
 
 // Checks version and checksum, and returns the body, which points into `bytes`.
 Status OpenRecord(std::string_view key, std::string_view bytes, std::string_view* body);

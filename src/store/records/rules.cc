@@ -90,11 +90,7 @@ std::string RuleKey(const raftkvpb::Rule& rule) {
 }
 
 std::string EncodeRuleRecord(const raftkvpb::Rule& rule) {
-  std::string out;
-  BeginRecord(&out);
-  (void)rule.AppendToString(&out);
-  SealRecord(RuleKey(rule), &out);
-  return out;
+  return EncodeRecord(RuleKey(rule), rule.SerializeAsString());
 }
 
 StatusOr<raftkvpb::Rule> DecodeRuleRecord(std::string_view key, std::string_view bytes) {

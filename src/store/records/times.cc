@@ -45,11 +45,7 @@ StatusOr<TimedRevisions> DecodeTimesRecord(std::string_view key, std::string_vie
 std::string CalendarKey() { return {kTimeKind}; }
 
 std::string EncodeCalendarRecord(const Calendar& calendar) {
-  std::string record;
-  BeginRecord(&record);
-  record += calendar.Encode();
-  SealRecord(CalendarKey(), &record);
-  return record;
+  return EncodeRecord(CalendarKey(), calendar.Encode());
 }
 
 StatusOr<Calendar> DecodeCalendarRecord(std::string_view bytes) {
