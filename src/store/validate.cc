@@ -189,14 +189,15 @@ Status ValidateGrant(const etcdserverpb::LeaseGrantRequest& grant) {
   return grant.ttl() > kLeaseTtlMaxS ? ErrLeaseTtlTooLarge() : Status::Ok();
 }
 
+// Parses the body, and passes it to `check` if there is one.
 template <typename Request>
-StatusOr<Request> ParseBody(const Command& command) {
+Status CheckBody(const Command& command, Status (*check)(const Request&) = nullptr) {
   Request request;
   if (!request.ParseFromArray(command.body.data(), static_cast<int>(command.body.size()))) {
     return Status(Code::kCorruption, "the body of a " + std::string(CommandTypeName(command.type)) +
                                          " command can't be parsed");
   }
-  return request;
+  return check != nullptr ? check(request) : Status::Ok();
 }
 
 }  // namespace
@@ -234,52 +235,40 @@ Status Validate(const TxnRequest& request, int ops_max) {
 Status ValidateCommand(std::string_view payload) {
   RAFTKV_ASSIGN_OR_RETURN(const Command command, DecodeCommand(payload));
   switch (command.type) {
-    case CommandType::kPut: {
-      RAFTKV_ASSIGN_OR_RETURN(const auto put, ParseBody<etcdserverpb::PutRequest>(command));
-      return Validate(put);
-    }
-    case CommandType::kDeleteRange: {
-      RAFTKV_ASSIGN_OR_RETURN(const auto deletion,
-                              ParseBody<etcdserverpb::DeleteRangeRequest>(command));
-      return Validate(deletion);
-    }
-    case CommandType::kTxn: {
-      RAFTKV_ASSIGN_OR_RETURN(const auto txn, ParseBody<TxnRequest>(command));
-      return Validate(txn, std::numeric_limits<int>::max());
-    }
+    case CommandType::kPut:
+      return CheckBody<etcdserverpb::PutRequest>(command, Validate);
+    case CommandType::kDeleteRange:
+      return CheckBody<etcdserverpb::DeleteRangeRequest>(command, Validate);
+    case CommandType::kTxn:
+      return CheckBody<TxnRequest>(
+          command,
+          +[](const TxnRequest& txn) { return Validate(txn, std::numeric_limits<int>::max()); });
     case CommandType::kCompact:
-      return ParseBody<etcdserverpb::CompactionRequest>(command).status();
+      return CheckBody<etcdserverpb::CompactionRequest>(command);
     case CommandType::kMemberAttributes:
-      return ParseBody<etcdserverpb::Member>(command).status();
+      return CheckBody<etcdserverpb::Member>(command);
     case CommandType::kAlarm:
-      return ParseBody<etcdserverpb::AlarmRequest>(command).status();
+      return CheckBody<etcdserverpb::AlarmRequest>(command);
     case CommandType::kSessionLimits:
       return DecodeSessionLimits(command.body).status();
-    case CommandType::kLeaseGrant: {
-      RAFTKV_ASSIGN_OR_RETURN(const auto grant,
-                              ParseBody<etcdserverpb::LeaseGrantRequest>(command));
-      return ValidateGrant(grant);
-    }
+    case CommandType::kLeaseGrant:
+      return CheckBody(command, ValidateGrant);
     case CommandType::kLeaseRevoke:
-      return ParseBody<etcdserverpb::LeaseRevokeRequest>(command).status();
+      return CheckBody<etcdserverpb::LeaseRevokeRequest>(command);
     case CommandType::kLeaseExpire:
       return DecodeLeaseExpiry(command.body).status();
     case CommandType::kLeaseCheckpoint:
       return DecodeLeaseCheckpoint(command.body).status();
     case CommandType::kAuth:
-      return ParseBody<rights::Change>(command).status();
+      return CheckBody<rights::Change>(command);
     case CommandType::kRaiseRevision:
-      return ParseBody<raftkvpb::RaiseCommand>(command).status();
-    case CommandType::kCopy: {
-      RAFTKV_ASSIGN_OR_RETURN(const auto copy, ParseBody<raftkvpb::CopyRequest>(command));
-      return ValidateCopy(copy);
-    }
+      return CheckBody<raftkvpb::RaiseCommand>(command);
+    case CommandType::kCopy:
+      return CheckBody(command, ValidateCopy);
     case CommandType::kProtectCopy:
-      return ParseBody<raftkvpb::ProtectCopyRequest>(command).status();
-    case CommandType::kRule: {
-      RAFTKV_ASSIGN_OR_RETURN(const auto change, ParseBody<raftkvpb::RuleChange>(command));
-      return ValidateRuleChange(change);
-    }
+      return CheckBody<raftkvpb::ProtectCopyRequest>(command);
+    case CommandType::kRule:
+      return CheckBody(command, ValidateRuleChange);
   }
   return {Code::kCorruption, "a command of unknown type"};
 }

@@ -2,8 +2,10 @@
 
 #include <google/protobuf/io/coded_stream.h>
 
+#include <iterator>
 #include <string_view>
 #include <type_traits>
+#include <variant>
 
 #include "common/check.h"
 #include "common/coding.h"
@@ -12,12 +14,6 @@
 
 namespace raftkv::store {
 namespace {
-
-// In the order of ApplyResult's alternatives.
-constexpr AnswerKind kKinds[] = {
-    AnswerKind::kNone,       AnswerKind::kPut,         AnswerKind::kDeleteRange,
-    AnswerKind::kTxn,        AnswerKind::kCompact,     AnswerKind::kAlarm,
-    AnswerKind::kLeaseGrant, AnswerKind::kLeaseRevoke, AnswerKind::kAuth};
 
 template <typename Response>
 void ParseInto(const SessionRecord& record, ApplyResult* result) {
@@ -28,6 +24,24 @@ void ParseInto(const SessionRecord& record, ApplyResult* result) {
   RAFTKV_CHECK(result->response.emplace<Response>().ParseFromCodedStream(&in),
                "a session's answer is not the message it should be");
 }
+
+struct AnswerType {
+  AnswerKind kind;
+  void (*parse)(const SessionRecord& record, ApplyResult* result);
+};
+
+// In the order of ApplyResult's alternatives.
+constexpr AnswerType kAnswerTypes[] = {
+    {AnswerKind::kNone, [](const SessionRecord&, ApplyResult*) {}},
+    {AnswerKind::kPut, ParseInto<etcdserverpb::PutResponse>},
+    {AnswerKind::kDeleteRange, ParseInto<etcdserverpb::DeleteRangeResponse>},
+    {AnswerKind::kTxn, ParseInto<etcdserverpb::TxnResponse>},
+    {AnswerKind::kCompact, ParseInto<etcdserverpb::CompactionResponse>},
+    {AnswerKind::kAlarm, ParseInto<etcdserverpb::AlarmResponse>},
+    {AnswerKind::kLeaseGrant, ParseInto<etcdserverpb::LeaseGrantResponse>},
+    {AnswerKind::kLeaseRevoke, ParseInto<etcdserverpb::LeaseRevokeResponse>},
+    {AnswerKind::kAuth, ParseInto<etcdserverpb::AuthStatusResponse>}};
+static_assert(std::size(kAnswerTypes) == std::variant_size_v<decltype(ApplyResult::response)>);
 
 }  // namespace
 
@@ -42,7 +56,7 @@ SessionRecord ToSessionRecord(const ApplyResult& result) {
     return record;
   }
   record.status = result.status;
-  record.kind = kKinds[result.response.index()];
+  record.kind = kAnswerTypes[result.response.index()].kind;
   std::visit(
       [&](const auto& response) {
         if constexpr (!std::is_same_v<std::decay_t<decltype(response)>, std::monostate>) {
@@ -61,40 +75,14 @@ ApplyResult FromSessionRecord(const SessionRecord& record) {
   ApplyResult result;
   result.from_session = true;
   result.status = record.status;
-  switch (record.kind) {
-    case AnswerKind::kNone:
-      break;
-    case AnswerKind::kPut:
-      ParseInto<etcdserverpb::PutResponse>(record, &result);
-      break;
-    case AnswerKind::kDeleteRange:
-      ParseInto<etcdserverpb::DeleteRangeResponse>(record, &result);
-      break;
-    case AnswerKind::kTxn:
-      ParseInto<etcdserverpb::TxnResponse>(record, &result);
-      break;
-    case AnswerKind::kCompact:
-      ParseInto<etcdserverpb::CompactionResponse>(record, &result);
-      break;
-    case AnswerKind::kAlarm:
-      ParseInto<etcdserverpb::AlarmResponse>(record, &result);
-      break;
-    case AnswerKind::kLeaseGrant:
-      ParseInto<etcdserverpb::LeaseGrantResponse>(record, &result);
-      break;
-    case AnswerKind::kLeaseRevoke:
-      ParseInto<etcdserverpb::LeaseRevokeResponse>(record, &result);
-      break;
-    case AnswerKind::kAuth:
-      ParseInto<etcdserverpb::AuthStatusResponse>(record, &result);
-      break;
-    case AnswerKind::kTooLarge: {
-      std::string_view in = record.answer;
-      uint64_t revision = 0;
-      RAFTKV_CHECK(ConsumeVarint(&in, &revision), "a session's record is cut off");
-      result.status = ErrSessionAnswerTooLarge(static_cast<int64_t>(revision));
-      break;
-    }
+  for (const AnswerType& type : kAnswerTypes) {
+    if (type.kind == record.kind) type.parse(record, &result);
+  }
+  if (record.kind == AnswerKind::kTooLarge) {
+    std::string_view in = record.answer;
+    uint64_t revision = 0;
+    RAFTKV_CHECK(ConsumeVarint(&in, &revision), "a session's record is cut off");
+    result.status = ErrSessionAnswerTooLarge(static_cast<int64_t>(revision));
   }
   return result;
 }
