@@ -11,7 +11,7 @@
 #include "datadir/markers.h"
 #include "datadir/member_roles.h"
 #include "store/records/command.h"
-#include "store/tables/member_reader.h"
+#include "store/tables/cluster_state.h"
 
 namespace raftkv::datadir {
 namespace {

@@ -26,7 +26,7 @@ raftkv_library(raftkv_store
     records/session_limits.cc records/value_record.cc
     rights/auth_state.cc rights/authorize.cc rights/key_set.cc
     tables/auth_reader.cc tables/cluster_clock.cc tables/cluster_state.cc tables/lease_reader.cc tables/lease_table.cc
-    tables/unversioned_records.cc tables/member_reader.cc tables/session_answer.cc tables/session_table.cc
+    tables/unversioned_records.cc tables/session_answer.cc tables/session_table.cc
     # Last, so that what applies a write fits into one unit and can be inlined.
     copy_applier.cc records/copy_mark.cc format_migration.cc mvcc/whole_records.cc snapshot/record_tally.cc
     records/log_summary.cc

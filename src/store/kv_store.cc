@@ -20,14 +20,9 @@
 #include "store/records/rules.h"
 #include "store/slices/state_write.h"
 #include "store/tables/auth_reader.h"
-#include "store/tables/member_reader.h"
 
 namespace raftkv::store {
 namespace {
-
-constexpr uint8_t kNoSpaceBit = 1;
-constexpr uint8_t kCorruptBit = 2;
-constexpr uint8_t kSelfCorruptBit = 4;
 
 constexpr AppliedRecord kNothingApplied{.layout = ValueLayout::kApart};
 
@@ -353,21 +348,14 @@ void KvStore::Publish(const AppliedRecord& applied, bool cluster_changed) {
 }
 
 void KvStore::PublishAlarms() {
-  uint8_t bits = 0;
+  RaisedAlarms raised;
   for (const Alarm& alarm : cluster_.alarms) {
-    if (alarm.type == etcdserverpb::NOSPACE) bits |= kNoSpaceBit;
+    if (alarm.type == etcdserverpb::NOSPACE) raised.no_space = true;
     if (alarm.type != etcdserverpb::CORRUPT) continue;
-    bits |= kCorruptBit;
-    if (alarm.member == engine_->identity().node) bits |= kSelfCorruptBit;
+    raised.corrupt = true;
+    if (alarm.member == engine_->identity().node) raised.self_corrupt = true;
   }
-  raised_alarms_ = bits;
-}
-
-KvStore::RaisedAlarms KvStore::raised_alarms() const {
-  const uint8_t bits = raised_alarms_.load();
-  return {.no_space = (bits & kNoSpaceBit) != 0,
-          .corrupt = (bits & kCorruptBit) != 0,
-          .self_corrupt = (bits & kSelfCorruptBit) != 0};
+  raised_alarms_ = raised;
 }
 
 Status KvStore::NoteDamage(Status status) const {

@@ -183,14 +183,14 @@ class KvStore {
   // Returns the alarms that are raised.
   std::vector<etcdserverpb::AlarmMember> Alarms() const;
 
-  // Says which kinds of alarm are raised.
-  struct RaisedAlarms {
+  // Says which kinds of alarm are raised. The alignment keeps an atomic of it free of locks.
+  struct alignas(4) RaisedAlarms {
     bool no_space = false;      // by any member
     bool corrupt = false;       // for any member
     bool self_corrupt = false;  // for this member
   };
   // Takes no lock. The answer changes before anybody can see that the alarm's entry is applied.
-  RaisedAlarms raised_alarms() const;
+  RaisedAlarms raised_alarms() const { return raised_alarms_.load(); }
   // Sets a function that the apply thread calls after a change of members, of their attributes or
   // of rights, before it answers any client. Call this before the first Apply.
   void SetClusterObserver(std::function<void()> observer) {
@@ -358,7 +358,7 @@ class KvStore {
   std::atomic<ChangeObserver*> observer_{nullptr};
   std::atomic<uint64_t> auth_stamp_{0};
   std::atomic<uint64_t> rules_stamp_{0};
-  std::atomic<uint8_t> raised_alarms_{0};  // one bit for each field of RaisedAlarms
+  std::atomic<RaisedAlarms> raised_alarms_{RaisedAlarms()};
   mutable std::atomic<uint64_t> damaged_reads_{0};
   // These are about gets that the index can't answer, and the block cache.
   mutable MissRate cache_misses_{0};

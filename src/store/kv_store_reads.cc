@@ -1,5 +1,6 @@
 // The functions of KvStore that read, on any thread.
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -190,10 +191,9 @@ Status KvStore::CheckDeletes(const Request& request, const MayGoOn& may_go_on,
       return bytes.ok() ? *bytes : UINT64_MAX;
     };
   }
-  return ReadRanges(may_go_on,
-                    [&](MvccView* view, const ReadBounds& bounds, const RangeShortcuts&) {
-                      return store::CheckDeletes(view, bounds.revision, request, with_disk);
-                    });
+  return ReadView(may_go_on, [&](MvccView* view, const ReadBounds& bounds) {
+    return store::CheckDeletes(view, bounds.revision, request, with_disk);
+  });
 }
 
 template Status KvStore::CheckDeletes(const etcdserverpb::DeleteRangeRequest&, const MayGoOn&,
@@ -279,16 +279,15 @@ StatusOr<bool> KvStore::IsRepeated(const SessionRef& session, uint64_t now_ms) c
 }
 
 StatusOr<KvStore::Hash> KvStore::HashAt(int64_t revision, const std::function<bool()>& stop) const {
-  auto [view, bounds] = Take([this](const FamilyHandle& kv) {
-    return MvccView::ForBulk(engine_->db(), kv, engine_->readahead_bytes());
-  });
-  RAFTKV_RETURN_IF_ERROR(CheckReadRevision(revision, bounds));
   Hash hash;
-  hash.revision = revision > 0 ? revision : bounds.revision;
-  hash.compact_revision = bounds.compact_revision;
-  const StatusOr<uint32_t> keys = HashLiveKeys(&view, hash.revision, stop);
-  if (!keys.ok()) return NoteDamage(keys.status());
-  hash.hash = *keys;
+  const auto hash_keys = [&](MvccView* view, const ReadBounds& bounds) -> Status {
+    RAFTKV_RETURN_IF_ERROR(CheckReadRevision(revision, bounds));
+    hash.revision = revision > 0 ? revision : bounds.revision;
+    hash.compact_revision = bounds.compact_revision;
+    RAFTKV_ASSIGN_OR_RETURN(hash.hash, HashLiveKeys(view, hash.revision, stop));
+    return Status::Ok();
+  };
+  RAFTKV_RETURN_IF_ERROR(ReadInBulk(/*may_go_on=*/nullptr, hash_keys));
   RAFTKV_ASSIGN_OR_RETURN(const UnversionedHash leases,
                           HashUnversioned(engine_->db(), Serve()->kv, stop));
   hash.leases_hash = leases.hash;
@@ -326,7 +325,8 @@ Status KvStore::EncodeLeaseKeys(int64_t id, const MayGoOn& may_go_on, EncodedKey
 
 StatusOr<bool> KvStore::LeaseHasKeyOutside(int64_t id, const KeySet& keys) const {
   const auto check = [&](const UnversionedRecords& records) {
-    return store::LeaseHasKeyOutside(records, id, keys);
+    return store::LeaseHasKeyOutside(
+        std::bind_front(&UnversionedRecords::ForEachLeaseKey, &records, id), keys);
   };
   // A list of leases asks this of each, and opening an iterator costs more with every table.
   const std::shared_ptr<Served> served = Serve();

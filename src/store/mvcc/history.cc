@@ -8,6 +8,7 @@
 #include "common/mutation.h"
 #include "store/engine/iterator.h"
 #include "store/files/rocksdb_status.h"
+#include "store/mvcc/key_cursor.h"
 #include "store/mvcc/versions_ahead.h"
 #include "store/records/value_record.h"
 #include "store/tables/bounded_iterator.h"
@@ -84,11 +85,9 @@ StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
     RAFTKV_ASSIGN_OR_RETURN(exists, GetRecord(db, options, kv, data_key, bytes));
   }
   if (!exists) return std::optional<KeyVersion>();
-  DataRecord record;
-  size_t apart_bytes = 0;
-  RAFTKV_RETURN_IF_ERROR(
-      DecodeVersionOrStub(data_key, bytes->ToStringView(), &record, &apart_bytes));
-  if (apart_bytes != 0) {
+  KeyVersion version{.key = key};
+  RAFTKV_RETURN_IF_ERROR(DecodeVersion(data_key, bytes->ToStringView(), revision, &version));
+  if (const size_t apart_bytes = std::exchange(version.apart_bytes, 0); apart_bytes != 0) {
     RAFTKV_ASSIGN_OR_RETURN(exists, GetRecord(db, options, kv, ValueKeyOf(data_key), bytes));
     if (!exists) {
       // A compaction may have removed both records since the first was read.
@@ -96,16 +95,10 @@ StatusOr<std::optional<KeyVersion>> ReadVersion(rocksdb::DB* db,
       if (exists) return ErrValueMissing(data_key);
       return std::optional<KeyVersion>();
     }
-    RAFTKV_ASSIGN_OR_RETURN(record.value,
+    RAFTKV_ASSIGN_OR_RETURN(version.value,
                             DecodeApartValue(data_key, bytes->ToStringView(), apart_bytes));
   }
-  return std::optional<KeyVersion>({.key = key,
-                                    .mod = revision,
-                                    .tombstone = record.tombstone,
-                                    .create_revision = record.create_revision,
-                                    .version = record.version,
-                                    .lease = record.lease,
-                                    .value = record.value});
+  return std::optional(version);
 }
 
 StatusOr<std::vector<CountChange>> ReadCountChanges(rocksdb::DB* db, const FamilyHandle& kv,

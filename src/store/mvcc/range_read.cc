@@ -57,9 +57,11 @@ class Collector {
   };
 
   // Equal elements are ordered by key, ascending. (etcd's order of these is unspecified.)
+  // etcd returns keys in order anyway, and takes "no order" for ascending with another target.
   auto Before() const {
-    return [target = request_.sort_target(), sign = order_ == RangeRequest::DESCEND ? -1 : 1](
-               const Candidate& a, const Candidate& b) {
+    return [target = request_.sort_target(),
+            sign = request_.sort_order() == RangeRequest::DESCEND ? -1 : 1](const Candidate& a,
+                                                                            const Candidate& b) {
       const int by_target = sign * CompareBy(target, a.kv, b.kv);
       return by_target != 0 ? by_target < 0 : a.kv.key() < b.kv.key();
     };
@@ -70,12 +72,6 @@ class Collector {
   Collector(const RangeRequest& request, MvccView* view, AnswerRoom* room,
             etcdserverpb::RangeResponse* response, EncodedKeys* encoded = nullptr)
       : request_(request), view_(view), room_(room), response_(response), encoded_(encoded) {
-    order_ = request.sort_order();
-    // etcd returns keys in order anyway, and takes "no order" for ascending with another target.
-    if (order_ == RangeRequest::NONE && request.sort_target() != RangeRequest::KEY) {
-      order_ = RangeRequest::ASCEND;
-    }
-    sorts_ = !IsInKeyOrder(request);
     if (request.limit() > 0) limit_ = static_cast<uint64_t>(request.limit());
     if (request.sort_order() == RangeRequest::NONE && !HasRevisionFilter(request)) {
       // etcd then fetches one key more than the limit, in key order, and sorts only these. With a
@@ -253,10 +249,9 @@ class Collector {
   etcdserverpb::RangeResponse* const response_;
   EncodedKeys* const encoded_;
   Status status_;
-  RangeRequest::SortOrder order_;
-  bool sorts_ = false;                 // key order is not enough
-  uint64_t limit_ = UINT64_MAX;        // of the answer
-  uint64_t fetch_limit_ = UINT64_MAX;  // of what is looked at beyond counting
+  const bool sorts_ = !IsInKeyOrder(request_);  // key order is not enough
+  uint64_t limit_ = UINT64_MAX;                 // of the answer
+  uint64_t fetch_limit_ = UINT64_MAX;           // of what is looked at beyond counting
   int64_t count_ = 0;
   uint64_t matched_ = 0;
   uint64_t kept_ = 0;  // in the answer

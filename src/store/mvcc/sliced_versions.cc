@@ -3,6 +3,7 @@
 #include <functional>
 
 #include "store/live/live_piece.h"
+#include "store/mvcc/key_cursor.h"
 #include "store/records/value_record.h"
 #include "store/slices/state_write.h"
 
@@ -19,11 +20,8 @@ const KeyVersion* SlicedVersions::Reader::Next() {
     if (!IsBelowEnd(key_, end_)) break;
     if (mod.main > at_ || returned_key_ == key_) continue;
     returned_key_ = key_;
-    DataRecord data;
-    size_t apart_bytes = 0;
-    CheckStateWritten(DecodeVersionOrStub(record->key, record->value, &data, &apart_bytes));
-    version_ = {key_,         mod,        data.tombstone, data.create_revision,
-                data.version, data.lease, data.value,     apart_bytes};
+    CheckStateWritten(DecodeVersion(record->key, record->value, mod, &version_));
+    version_.key = key_;
     return &version_;
   }
   return nullptr;

@@ -1,12 +1,7 @@
 #include "store/tables/auth_reader.h"
 
-#include <memory>
-#include <string>
+#include <functional>
 
-#include <rocksdb/iterator.h>
-#include <rocksdb/options.h>
-
-#include "store/engine/iterator.h"
 #include "store/engine/kv_kinds.h"
 #include "store/tables/bounded_iterator.h"
 
@@ -14,13 +9,9 @@ namespace raftkv::store {
 
 StatusOr<AuthState> ReadAuthState(rocksdb::DB* db, const FamilyHandle& kv) {
   AuthState state;
-  for (const char kind : kRightsKinds) {
-    const BoundedIterator it(db, kv.get(), std::string(1, static_cast<char>(kind + 1)));
-    for (it->Seek(std::string(1, kind)); it->Valid(); it->Next()) {
-      RAFTKV_RETURN_IF_ERROR(state.Load(it->key().ToStringView(), it->value().ToStringView()));
-    }
-    RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the users and roles"));
-  }
+  const auto load = std::bind_front(&AuthState::Load, &state);
+  for (const char kind : kRightsKinds)
+    RAFTKV_RETURN_IF_ERROR(ForEachOfKind(db, kv.get(), kind, "kv: read the users and roles", load));
   RAFTKV_RETURN_IF_ERROR(state.Finish());
   return state;
 }

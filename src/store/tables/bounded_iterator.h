@@ -7,7 +7,9 @@
 
 #include <rocksdb/db.h>
 
+#include "common/status.h"
 #include "store/engine/iterator.h"
+#include "store/files/rocksdb_status.h"
 
 namespace raftkv::store {
 
@@ -40,5 +42,15 @@ class BoundedIterator {
   rocksdb::Slice bound_{end_};
   std::unique_ptr<rocksdb::Iterator> iterator_;
 };
+
+// Calls `visit` with the key and the record of everything of one kind, until it returns an error.
+// `what` is as for FromRocksDb.
+Status ForEachOfKind(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* kv, char kind, const char* what,
+                     const auto& visit) {
+  const BoundedIterator it(db, kv, std::string(1, static_cast<char>(kind + 1)));
+  for (it->Seek(std::string(1, kind)); it->Valid(); it->Next())
+    RAFTKV_RETURN_IF_ERROR(visit(it->key().ToStringView(), it->value().ToStringView()));
+  return FromRocksDb(it->status(), what);
+}
 
 }  // namespace raftkv::store

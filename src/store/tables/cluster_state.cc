@@ -9,6 +9,7 @@
 #include "store/records/alarm.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
+#include "store/records/record_frame.h"
 #include "store/records/rules.h"
 #include "store/records/times.h"
 #include "store/tables/bounded_iterator.h"
@@ -18,13 +19,13 @@ namespace {
 
 StatusOr<std::shared_ptr<const Rules>> ReadRules(rocksdb::DB* db, const FamilyHandle& kv) {
   Rules rules;
-  const BoundedIterator it(db, kv.get(), std::string(1, kRuleKind + 1));
-  for (it->Seek(std::string(1, kRuleKind)); it->Valid(); it->Next()) {
-    RAFTKV_ASSIGN_OR_RETURN(const raftkvpb::Rule rule,
-                            DecodeRuleRecord(it->key().ToStringView(), it->value().ToStringView()));
+  const auto load = [&rules](std::string_view key, std::string_view record) -> Status {
+    RAFTKV_ASSIGN_OR_RETURN(const raftkvpb::Rule rule, DecodeRuleRecord(key, record));
     rules.Load(rule);
-  }
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the quotas and limits"));
+    return Status::Ok();
+  };
+  RAFTKV_RETURN_IF_ERROR(
+      ForEachOfKind(db, kv.get(), kRuleKind, "kv: read the quotas and limits", load));
   return std::make_shared<const Rules>(std::move(rules));
 }
 
@@ -48,17 +49,28 @@ StatusOr<ClusterState> ReadClusterState(rocksdb::DB* db, const FamilyHandle& kv)
     RAFTKV_RETURN_IF_ERROR(FromRocksDb(marked, "kv: read the mark of a migration"));
     RAFTKV_ASSIGN_OR_RETURN(state.copy, DecodeCopyMark(CopyMarkKey(), bytes));
   }
-  const BoundedIterator it(db, kv.get(), std::string(1, kAlarmKind + 1));
-  for (it->Seek(std::string(1, kAlarmKind)); it->Valid(); it->Next()) {
-    const std::string_view key(it->key().data(), it->key().size());
+  const auto load_alarm = [&state](std::string_view key, std::string_view record) {
     Alarm alarm;
     RAFTKV_RETURN_IF_ERROR(DecodeAlarmKey(key, &alarm.member, &alarm.type));
-    RAFTKV_RETURN_IF_ERROR(DecodeEmptyRecord(key, {it->value().data(), it->value().size()}));
     state.alarms.insert(alarm);
-  }
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(it->status(), "kv: read the alarms"));
+    return DecodeEmptyRecord(key, record);
+  };
+  RAFTKV_RETURN_IF_ERROR(
+      ForEachOfKind(db, kv.get(), kAlarmKind, "kv: read the alarms", load_alarm));
   RAFTKV_ASSIGN_OR_RETURN(state.rules, ReadRules(db, kv));
   return state;
+}
+
+StatusOr<std::vector<etcdserverpb::Member>> ReadMembers(rocksdb::DB* db, const FamilyHandle& kv) {
+  std::vector<etcdserverpb::Member> members;
+  const auto load = [&members](std::string_view key, std::string_view record) -> Status {
+    RAFTKV_ASSIGN_OR_RETURN(const std::string_view bytes, DecodeMemberRecord(key, record));
+    const bool is_member =
+        members.emplace_back().ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+    return is_member ? Status::Ok() : BadRecord(key, "holds no member");
+  };
+  RAFTKV_RETURN_IF_ERROR(ForEachOfKind(db, kv.get(), kMemberKind, "kv: read the members", load));
+  return members;
 }
 
 }  // namespace raftkv::store

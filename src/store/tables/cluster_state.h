@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <vector>
 
 #include "common/membership.h"
 #include "common/status.h"
@@ -56,5 +57,8 @@ struct ClusterState {
 
 // Reads the cluster state. Returns kCorruption for a damaged record.
 StatusOr<ClusterState> ReadClusterState(rocksdb::DB* db, const FamilyHandle& kv);
+
+// Returns the attributes that members have published by node id, or kCorruption for a damaged record.
+StatusOr<std::vector<etcdserverpb::Member>> ReadMembers(rocksdb::DB* db, const FamilyHandle& kv);
 
 }  // namespace raftkv::store

@@ -48,12 +48,11 @@ StatusOr<std::vector<std::string>> ReadLeaseKeys(const UnversionedRecords& recor
   return keys;
 }
 
-StatusOr<bool> LeaseHasKeyOutside(const UnversionedRecords& records, int64_t id,
-                                  const KeySet& keys) {
+StatusOr<bool> LeaseHasKeyOutside(const LeaseKeyWalk& walk, const KeySet& keys) {
   for (std::string from;;) {
     bool found = false;
     std::optional<KeySet::End> end;
-    RAFTKV_RETURN_IF_ERROR(records.ForEachLeaseKey(id, from, [&](std::string_view key) {
+    RAFTKV_RETURN_IF_ERROR(walk(from, [&](std::string_view key) {
       found = true;
       end = keys.EndOfPartWith(key);
       return false;

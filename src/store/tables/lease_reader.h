@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <rocksdb/db.h>
@@ -30,9 +31,12 @@ StatusOr<std::vector<Lease>> ReadLeases(const UnversionedRecords& records,
 // Returns the keys attached to a lease, in byte order.
 StatusOr<std::vector<std::string>> ReadLeaseKeys(const UnversionedRecords& records, int64_t id);
 
+// Calls `take` with the keys of one lease, from `first` on, until it returns false.
+using LeaseKeyWalk = std::function<Status(std::string_view first,
+                                          const std::function<bool(std::string_view)>& take)>;
+
 // Returns whether the lease has a key that is not in `keys`; see LeaseTable::HasKeyOutside.
-StatusOr<bool> LeaseHasKeyOutside(const UnversionedRecords& records, int64_t id,
-                                  const KeySet& keys);
+StatusOr<bool> LeaseHasKeyOutside(const LeaseKeyWalk& walk, const KeySet& keys);
 
 struct UnversionedHash {
   uint32_t hash = 0;

@@ -86,23 +86,11 @@ void LeaseTable::ForEachKey(int64_t id, const std::function<bool(std::string_vie
 }
 
 bool LeaseTable::HasKeyOutside(int64_t id, const KeySet& keys) const {
-  std::string from;
-  for (;;) {
-    std::optional<KeySet::End> end;
-    bool found = false;
-    ForEachKey(
-        id,
-        [&](std::string_view key) {
-          found = true;
-          end = keys.EndOfPartWith(key);
-          return false;
-        },
-        from);
-    if (!found) return false;
-    if (!end) return true;
-    if (end->is_last) return false;
-    from = end->key;
-  }
+  const auto walk = [&](std::string_view first, const auto& take) {
+    ForEachKey(id, take, first);
+    return Status::Ok();
+  };
+  return LeaseHasKeyOutside(walk, keys).value();
 }
 
 void LeaseTable::Flush(Index applied, rocksdb::WriteBatch* batch) {

@@ -1,7 +1,7 @@
 #include "tools/dump/read/history_reader.h"
 
 #include "datadir/history_record.h"
-#include "store/tables/member_reader.h"
+#include "store/tables/cluster_state.h"
 #include "tools/support/history_json.h"
 
 namespace raftkv::tools::dump {
