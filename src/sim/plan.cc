@@ -268,7 +268,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
                    .table_bytes = 32 * plan.mebibyte};
   }
   ShrinkSizes(&plan);
-  node.replica.tick = std::chrono::milliseconds(plan.tick_us / 1000);
+  node.replica.tick = std::chrono::milliseconds(100);
   node.lease.election_timeout = node.raft.election_ticks * node.replica.tick;
   node.lease.request_timeout = std::chrono::milliseconds(node.request_timeout_us / 1000);
 

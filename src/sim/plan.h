@@ -71,7 +71,6 @@ struct Plan {
   size_t keys = 3;
   uint64_t value_bytes = 20;
   NodeOptions node;
-  uint64_t tick_us = 100'000;
   uint64_t think_us = 50'000;   // the longest usual pause between two operations of a client
   start::Flags start;           // without names and addresses
   server::ServerOptions flags;  // for the members' jobs

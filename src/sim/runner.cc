@@ -168,39 +168,31 @@ PlanLimits Shrink(uint64_t seed, const PlanLimits& limits, Outcome outcome,
                   const std::function<RunResult(const Plan&)>& run) {
   PlanLimits best = limits;
   uint64_t steps = 0;
-  const auto still_fails = [&](const PlanLimits& tried) {
+  // Keeps a change of the best limits so far, if the run still fails with it.
+  const auto still_fails = [&](const auto& change) {
+    PlanLimits tried = best;
+    change(tried);
     const RunResult result = run(MakePlan(seed, tried));
     if (result.outcome != outcome) return false;
     steps = result.summary.steps;
+    best = std::move(tried);
     return true;
   };
   const Plan plan = MakePlan(seed, limits);
   for (size_t i = 0; i < kFaultKinds; ++i) {
-    if (plan.faults[i] == 0) continue;
-    PlanLimits fewer = best;
-    fewer.without.insert(static_cast<Fault>(i));
-    if (still_fails(fewer)) best = std::move(fewer);
+    if (plan.faults[i] > 0)
+      still_fails([i](PlanLimits& fewer) { fewer.without.insert(static_cast<Fault>(i)); });
   }
   for (size_t clients = 1; clients < plan.clients; ++clients) {
-    PlanLimits fewer = best;
-    fewer.clients = clients;
-    if (!still_fails(fewer)) continue;
-    best = std::move(fewer);
-    break;
+    if (still_fails([clients](PlanLimits& fewer) { fewer.clients = clients; })) break;
   }
   // What breaks a promise breaks it at its last step; what gets stuck may need less of the trouble.
-  if (outcome != Outcome::kLiveness && still_fails(best) && steps > 0) {
-    PlanLimits fewer = best;
-    fewer.steps = steps;
-    if (still_fails(fewer)) best = std::move(fewer);
-  }
   if (outcome == Outcome::kLiveness) {
-    for (uint64_t fewer_steps = plan.steps / 2; fewer_steps > 10; fewer_steps /= 2) {
-      PlanLimits fewer = best;
-      fewer.steps = fewer_steps;
-      if (!still_fails(fewer)) break;
-      best = std::move(fewer);
+    for (uint64_t half = plan.steps / 2; half > 10; half /= 2) {
+      if (!still_fails([half](PlanLimits& fewer) { fewer.steps = half; })) break;
     }
+  } else if (still_fails([](PlanLimits&) {}) && steps > 0) {
+    still_fails([steps](PlanLimits& fewer) { fewer.steps = steps; });
   }
   return best;
 }

@@ -8,7 +8,6 @@
 #include "sim/clients/rights_client.h"
 #include "sim/judges/checker.h"
 #include "sim/units.h"
-#include "store/records/command.h"
 
 namespace raftkv::sim {
 namespace {

@@ -13,7 +13,6 @@
 #include "common/rng.h"
 #include "sim/clients/requests.h"
 #include "sim/host/hosts.h"
-#include "store/records/command.h"
 
 namespace raftkv::sim {
 

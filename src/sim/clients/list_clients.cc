@@ -35,12 +35,8 @@ std::string CheckRange(const KeyHistory& history, const etcdserverpb::RangeReque
       continue;
     }
     mvccpb::KeyValue* const kv = expected.add_kvs();
-    kv->set_key(key);
-    kv->set_create_revision(change->created);
-    kv->set_mod_revision(change->revision);
-    kv->set_version(change->version);
-    kv->set_lease(change->lease);
-    if (!range.keys_only()) kv->set_value(*change->value);
+    *kv = change->ToKeyValue();
+    if (range.keys_only()) kv->clear_value();
   }
   if (expected.SerializeAsString() == response.SerializeAsString()) return "";
   return fmt::format(

@@ -1,12 +1,8 @@
 #include "sim/clients/requests.h"
 
-#include <memory>
-#include <optional>
 #include <utility>
 
 #include "common/coding.h"
-#include "common/etcd_errors.h"
-#include "store/rights/authorize.h"
 
 namespace raftkv::sim {
 

@@ -7,7 +7,6 @@
 #include <string>
 
 #include "sim/host/hosts.h"
-#include "store/records/command.h"
 
 namespace raftkv::sim {
 

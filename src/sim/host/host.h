@@ -136,6 +136,8 @@ class Host final : private start::StartHost,
   void OnEnded(const std::string& failure);
   void EndProcess(CrashKind kind);
   void NoticeDatabase();
+  // Calls `write`, which leaves a request of the operator in the data directory.
+  void LeaveRequest(const std::string& command, const std::function<Status()>& write);
 
   // host_calls.cc: calls between machines.
   // Runs `serve` in the other machine's process. The result is `refused` if there is none, and never

@@ -80,32 +80,31 @@ void Host::BreakDatabase() {
   truth_->is_rotten = true;
 }
 
-void Host::RequestRecovery(const datadir::RecoverRequest& request) {
-  world_->Trace("the operator runs recover on " + name_);
+void Host::LeaveRequest(const std::string& command, const std::function<Status()>& write) {
+  world_->Trace("the operator runs " + command + " on " + name_);
   node.disk().KillAfter(UINT64_MAX);
-  truth_->keeps_revisions = truth_->keeps_revisions || request.keeps_revisions;
-  const Status written = datadir::WriteRecoverRequest(flags.data_dir, request, node.env());
+  const Status written = write();
   if (!written.ok() && !HasDiskFault()) throw Crashed(written.message());
   if (node.disk().dead()) Crash(CrashKind::kPower, 0);
 }
 
+void Host::RequestRecovery(const datadir::RecoverRequest& request) {
+  truth_->keeps_revisions = truth_->keeps_revisions || request.keeps_revisions;
+  LeaveRequest("recover",
+               [&] { return datadir::WriteRecoverRequest(flags.data_dir, request, node.env()); });
+}
+
 void Host::RequestTakeover() {
-  world_->Trace("the operator runs site take-over on " + name_);
-  node.disk().KillAfter(UINT64_MAX);
-  const Status written =
-      datadir::WriteTakeoverRequest(flags.data_dir, datadir::TakeoverStep::kCarryOut, node.env());
-  if (!written.ok() && !HasDiskFault()) throw Crashed(written.message());
-  if (node.disk().dead()) Crash(CrashKind::kPower, 0);
+  LeaveRequest("site take-over", [&] {
+    return datadir::WriteTakeoverRequest(flags.data_dir, datadir::TakeoverStep::kCarryOut,
+                                         node.env());
+  });
 }
 
 void Host::ChooseRollback(datadir::RollbackChoice::Kind choice) {
   const bool accepts = choice == datadir::RollbackChoice::Kind::kAccept;
-  world_->Trace(
-      fmt::format("the operator runs rollback {} on {}", accepts ? "accept" : "reject", name_));
-  node.disk().KillAfter(UINT64_MAX);
-  const Status written = datadir::WriteRollbackChoice(flags.data_dir, {choice}, node.env());
-  if (!written.ok() && !HasDiskFault()) throw Crashed(written.message());
-  if (node.disk().dead()) Crash(CrashKind::kPower, 0);
+  LeaveRequest(accepts ? "rollback accept" : "rollback reject",
+               [&] { return datadir::WriteRollbackChoice(flags.data_dir, {choice}, node.env()); });
 }
 
 // Goes by the disk, and not by what the Starter says that it has done.

@@ -8,6 +8,17 @@
 
 namespace raftkv::sim {
 
+mvccpb::KeyValue KeyChange::ToKeyValue() const {
+  mvccpb::KeyValue kv;
+  kv.set_key(key);
+  kv.set_value(value.value_or(""));
+  kv.set_create_revision(created);
+  kv.set_mod_revision(revision);
+  kv.set_version(version);
+  kv.set_lease(lease);
+  return kv;
+}
+
 std::string ToString(const std::optional<std::string>& value) { return value ? *value : "nothing"; }
 
 class KeyHistory::Writer {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/types.h"
+#include "kv.pb.h"
 #include "store/records/applied_record.h"
 #include "store/records/apply_result.h"
 #include "store/records/command.h"
@@ -27,6 +28,9 @@ struct KeyChange {
   int64_t lease = 0;
   // The version that this change replaced, by its revision; 0 if the key did not exist.
   int64_t replaced = 0;
+
+  // Returns the change as a client must see it.
+  mvccpb::KeyValue ToKeyValue() const;
 };
 
 std::string ToString(const std::optional<std::string>& value);

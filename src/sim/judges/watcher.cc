@@ -25,13 +25,6 @@ bool Wants(const etcdserverpb::WatchCreateRequest& request, const KeyChange& cha
 
 }  // namespace
 
-void WatchCounts::Add(const WatchCounts& other) {
-  events += other.events;
-  resumed += other.resumed;
-  progress += other.progress;
-  compacted += other.compacted;
-}
-
 void Watcher::Fail(const Watch& watch, const std::string& what) const {
   throw Violation("a watch of " + MessageText(watch.request) + ", served up to revision " +
                   std::to_string(watch.next - 1) + ": " + what);
@@ -212,26 +205,12 @@ void Watcher::CheckEvent(const Watch& watch, const mvccpb::Event& event,
                          const KeyChange& change) const {
   ++counts_->events;
   mvccpb::Event expected;
-  expected.mutable_kv()->set_key(change.key);
-  expected.mutable_kv()->set_mod_revision(change.revision);
-  if (change.value) {
-    expected.mutable_kv()->set_value(*change.value);
-    expected.mutable_kv()->set_create_revision(change.created);
-    expected.mutable_kv()->set_version(change.version);
-    expected.mutable_kv()->set_lease(change.lease);
-  } else {
-    expected.set_type(mvccpb::Event::DELETE);
-  }
+  *expected.mutable_kv() = change.ToKeyValue();
+  if (!change.value) expected.set_type(mvccpb::Event::DELETE);
   // Compaction may have removed it.
   const bool may_lack = change.revision <= history_->compacted() && !event.has_prev_kv();
   if (watch.request.prev_kv() && change.replaced != 0 && !may_lack) {
-    const KeyChange& before = *history_->Find(change.key, change.replaced);
-    expected.mutable_prev_kv()->set_key(before.key);
-    expected.mutable_prev_kv()->set_value(*before.value);
-    expected.mutable_prev_kv()->set_mod_revision(before.revision);
-    expected.mutable_prev_kv()->set_create_revision(before.created);
-    expected.mutable_prev_kv()->set_version(before.version);
-    expected.mutable_prev_kv()->set_lease(before.lease);
+    *expected.mutable_prev_kv() = history_->Find(change.key, change.replaced)->ToKeyValue();
   }
   if (event.SerializeAsString() != expected.SerializeAsString()) {
     Fail(watch,

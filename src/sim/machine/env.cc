@@ -1,6 +1,8 @@
 #include "sim/machine/env.h"
 
+#include <algorithm>
 #include <cstdio>
+#include <iterator>
 #include <utility>
 
 #include <rocksdb/system_clock.h>
@@ -75,14 +77,9 @@ void SimEnv::Schedule(void (*function)(void*), void* arg, Priority pri, void* ta
 
 int SimEnv::UnSchedule(void* tag, Priority pri) {
   std::deque<Job> dropped;
-  for (auto it = jobs_.begin(); it != jobs_.end();) {
-    if (it->tag == tag && it->priority == pri) {
-      dropped.push_back(*it);
-      it = jobs_.erase(it);
-    } else {
-      ++it;
-    }
-  }
+  const auto is_meant = [=](const Job& job) { return job.tag == tag && job.priority == pri; };
+  std::ranges::copy_if(jobs_, std::back_inserter(dropped), is_meant);
+  std::erase_if(jobs_, is_meant);
   for (const Job& job : dropped) {
     if (job.unschedule != nullptr) job.unschedule(job.arg);
   }
@@ -94,9 +91,7 @@ void SimEnv::StartThread(void (*)(void*), void*) {
 }
 
 unsigned int SimEnv::GetThreadPoolQueueLen(Priority pri) const {
-  unsigned int waiting = 0;
-  for (const Job& job : jobs_) waiting += job.priority == pri ? 1 : 0;
-  return waiting;
+  return static_cast<unsigned int>(std::ranges::count(jobs_, pri, &Job::priority));
 }
 
 rocksdb::Status SimEnv::NewLogger(const std::string&, std::shared_ptr<rocksdb::Logger>* out) {
@@ -104,13 +99,10 @@ rocksdb::Status SimEnv::NewLogger(const std::string&, std::shared_ptr<rocksdb::L
   return rocksdb::Status::OK();
 }
 
-void SimEnv::SleepForMicroseconds(int micros) {
-  if (micros > 0) clock_->micros += static_cast<uint64_t>(micros);
-}
+void SimEnv::SleepForMicroseconds(int micros) { system_clock_->SleepForMicroseconds(micros); }
 
 rocksdb::Status SimEnv::GetCurrentTime(int64_t* seconds) {
-  *seconds = static_cast<int64_t>(clock_->micros / 1'000'000);
-  return rocksdb::Status::OK();
+  return system_clock_->GetCurrentTime(seconds);
 }
 
 rocksdb::Status SimEnv::GetHostName(char* name, uint64_t size) {

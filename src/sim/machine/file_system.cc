@@ -182,18 +182,12 @@ class SimFileSystem : public rocksdb::FileSystem {
   IOStatus NewSequentialFile(const std::string& path, const FileOptions&,
                              std::unique_ptr<rocksdb::FSSequentialFile>* out,
                              IODebugContext*) override {
-    InodePtr file;
-    const IOStatus status = OpenFile(path, &file);
-    if (status.ok()) *out = std::make_unique<SequentialFile>(disk_, path, file);
-    return status;
+    return OpenAs<SequentialFile>(path, out);
   }
   IOStatus NewRandomAccessFile(const std::string& path, const FileOptions&,
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* out,
                                IODebugContext*) override {
-    InodePtr file;
-    const IOStatus status = OpenFile(path, &file);
-    if (status.ok()) *out = std::make_unique<RandomAccessFile>(disk_, path, file);
-    return status;
+    return OpenAs<RandomAccessFile>(path, out);
   }
   IOStatus NewWritableFile(const std::string& path, const FileOptions&,
                            std::unique_ptr<rocksdb::FSWritableFile>* out,
@@ -206,18 +200,12 @@ class SimFileSystem : public rocksdb::FileSystem {
   IOStatus ReopenWritableFile(const std::string& path, const FileOptions&,
                               std::unique_ptr<rocksdb::FSWritableFile>* out,
                               IODebugContext*) override {
-    InodePtr file;
-    const IOStatus status = OpenFile(path, &file);
-    if (status.ok()) *out = std::make_unique<WritableFile>(disk_, path, file);
-    return status;
+    return OpenAs<WritableFile>(path, out);
   }
   IOStatus NewRandomRWFile(const std::string& path, const FileOptions&,
                            std::unique_ptr<rocksdb::FSRandomRWFile>* out,
                            IODebugContext*) override {
-    InodePtr file;
-    const IOStatus status = OpenFile(path, &file);
-    if (status.ok()) *out = std::make_unique<RandomRWFile>(disk_, path, file);
-    return status;
+    return OpenAs<RandomRWFile>(path, out);
   }
   IOStatus NewDirectory(const std::string& path, const IOOptions&,
                         std::unique_ptr<rocksdb::FSDirectory>* out, IODebugContext*) override {
@@ -326,6 +314,13 @@ class SimFileSystem : public rocksdb::FileSystem {
   }
 
  private:
+  template <typename File>
+  IOStatus OpenAs(const std::string& path, auto* out) {
+    InodePtr file;
+    const IOStatus status = OpenFile(path, &file);
+    if (status.ok()) *out = std::make_unique<File>(disk_, path, file);
+    return status;
+  }
   IOStatus OpenFile(const std::string& path, InodePtr* file) {
     const DiskResult result = disk_->Open(path, file);
     if (result == DiskResult::kOk && (*file)->is_directory) {
