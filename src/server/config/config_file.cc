@@ -3,6 +3,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/str_split.h>
 
+#include <algorithm>
 #include <fstream>
 #include <utility>
 #include <vector>
@@ -51,7 +52,13 @@ Status CheckWrittenValue(const std::string& line, const Setting& setting, bool i
     RAFTKV_RETURN_IF_ERROR(CheckNoDataDependsOnKey(setting));
   }
   if (is_yaml && !written.starts_with(' ')) return Status::Ok();  // as written, it is no value
-  if (!setting.value.contains('#')) written = written.substr(0, written.find('#'));
+  // The comment begins at the first '#' that is not one of the value's own.
+  size_t comment = written.find('#');
+  for (auto own = std::ranges::count(setting.value, '#'); own > 0 && comment != written.npos;
+       --own) {
+    comment = written.find('#', comment + 1);
+  }
+  written = written.substr(0, comment);
   absl::StripAsciiWhitespace(&written);
   const bool has_stray_space = TrimStraySpaces(written) != written;
   if (written.size() >= 2 && written.find_first_of("\"'") == 0 &&

@@ -82,6 +82,12 @@ TEST_F(ConfigFormatsTest, ATokenNeverGivesOtherIdsThanItDidInReleases) {
   }
   EXPECT_EQ(Read(R"(initial-cluster-token = 'a\\b')")["initial-cluster-token"], R"(a\\b)");
   EXPECT_EQ(Read(R"(initial-cluster-token = 'a\b#1')")["initial-cluster-token"], R"(a\b#1)");
+  // A backslash in a comment is no escape sequence.
+  EXPECT_EQ(Read(R"(initial-cluster-token = "a#b" # c\d)")["initial-cluster-token"], "a#b");
+  EXPECT_EQ(Read(R"(initial-cluster-token = 'a\b#1#' # c#d)")["initial-cluster-token"],
+            R"(a\b#1#)");
+  EXPECT_THAT(Read(R"(initial-cluster-token = "a#\\b" # c)")["error"],
+              testing::HasSubstr("data may depend on"));
 }
 
 TEST_F(ConfigFormatsTest, AFileThatSetsNothingIsAnError) {
