@@ -48,23 +48,19 @@ StatusOr<JwtOptions> ReadJwt(const std::string& text) {
 void DefineAuthFlags(CLI::App* app, ServerOptions* options, AuthFlags* flags) {
   app->add_option("--auth-token", flags->token,
                   "Tokens that users get when they log in: 'simple', or JSON web tokens: "
-                  "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m")
-      ->capture_default_str();
+                  "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m");
   app->add_option("--auth-token-ttl", flags->token_ttl_s,
                   "Seconds until a simple token expires if it is not used")
-      ->check(CLI::Range(0, 1'000'000'000))
-      ->capture_default_str();
+      ->check(CLI::Range(0, 1'000'000'000));
   app->add_option("--bcrypt-cost", options->auth.bcrypt_cost,
                   "Cost of checking a password, from " + std::to_string(kBcryptCostMin) + " to " +
-                      std::to_string(kBcryptCostMax) + "; each step doubles the CPU time")
-      ->capture_default_str();
+                      std::to_string(kBcryptCostMax) + "; each step doubles the CPU time");
   app->add_option("--audit-log", options->auth.audit_file,
                   "Write an audit log to this file: who did what, and who was refused");
   app->add_option("--audit-level", flags->audit_level,
                   "What --audit-log contains besides refused calls: 'auth' (logins, users and "
                   "roles), 'write' (also all changes), or 'all' (also reads)")
-      ->check(CLI::IsMember({"auth", "write", "all"}))
-      ->capture_default_str();
+      ->check(CLI::IsMember({"auth", "write", "all"}));
 }
 
 Status ResolveAuthFlags(const AuthFlags& flags, ServerOptions* options,

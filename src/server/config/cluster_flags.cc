@@ -111,8 +111,7 @@ Status ResolveMembers(const ClusterFlags& raw, ServerOptions* o,
 }  // namespace
 
 void DefineClusterFlags(CLI::App* app, ServerOptions* o, ClusterFlags* raw) {
-  app->add_option("--name", o->name, "This member's name; must be in --initial-cluster")
-      ->capture_default_str();
+  app->add_option("--name", o->name, "This member's name; must be in --initial-cluster");
   app->add_option("--data-dir", o->given_data_dir,
                   "This node's data directory, or that of a stopped etcd to migrate from (default: "
                   "<name>.raftkv, or <name>.etcd if only that exists)");
@@ -120,14 +119,12 @@ void DefineClusterFlags(CLI::App* app, ServerOptions* o, ClusterFlags* raw) {
                   "When migrating from etcd: the directory of etcd's write-ahead log. raftkv "
                   "always keeps its own log in --data-dir");
   app->add_option("--listen-client-urls", raw->listen_client_urls,
-                  "Where clients are served: gRPC (etcd v3), JSON, REST, health, metrics")
-      ->capture_default_str();
+                  "Where clients are served: gRPC (etcd v3), JSON, REST, health, metrics");
   app->add_option(
       "--advertise-client-urls", raw->advertise_client_urls,
       "Client URLs to advertise to clients and other members (default: --listen-client-urls)");
   app->add_option("--listen-peer-urls", raw->listen_peer_urls,
-                  "Where to listen for connections from other members")
-      ->capture_default_str();
+                  "Where to listen for connections from other members");
   app->add_option("--initial-advertise-peer-urls", raw->initial_advertise_peer_urls,
                   "Peer URLs to advertise to the other members (default: --listen-peer-urls)");
   app->add_option("--listen-http-urls", raw->listen_http_urls,
@@ -146,11 +143,9 @@ void DefineClusterFlags(CLI::App* app, ServerOptions* o, ClusterFlags* raw) {
                   "'new' to form a new cluster; 'existing' to join a running cluster that has "
                   "added this member; or 'auto' to ask the other members which applies, and wait "
                   "to be added if necessary")
-      ->check(CLI::IsMember({"new", "existing", "auto"}))
-      ->capture_default_str();
+      ->check(CLI::IsMember({"new", "existing", "auto"}));
   app->add_option("--initial-cluster-token", o->initial_cluster_token,
-                  "Tells clusters apart: nodes with different tokens refuse each other")
-      ->capture_default_str();
+                  "Tells clusters apart: nodes with different tokens refuse each other");
   app->add_flag("--hold-upgrades", o->holds_upgrades,
                 "Keep a downgrade possible: after an upgrade, write only what the previous version "
                 "can read, until you run 'raftkvctl upgrade finalize'. Safe to leave on");

@@ -59,16 +59,13 @@ void DefineLogFlags(CLI::App* app, ServerOptions* options, LogFlags* flags) {
           CLI::Transformer(
               {{"warning", "warn"}, {"dpanic", "error"}, {"panic", "error"}, {"fatal", "error"}},
               CLI::ignore_case)
-              .description(""))
-      ->capture_default_str();
+              .description(""));
   app->add_flag("--debug", flags->debug)->group("");  // of etcd 3.4
   app->add_option("--log-format", options->log_format, "text or json")
       ->transform(CLI::Transformer({{"console", "text"}}))
-      ->check(CLI::IsMember({"text", "json"}))
-      ->capture_default_str();
+      ->check(CLI::IsMember({"text", "json"}));
   app->add_option("--log-outputs,--log-output", flags->outputs,
-                  "Where the log goes: stderr, stdout, or files (a,b,...)")
-      ->capture_default_str();
+                  "Where the log goes: stderr, stdout, or files (a,b,...)");
   app->add_flag("--enable-log-rotation", flags->rotates, "Start a new log file when one is full");
   app->add_option(
       "--log-rotation-config-json", flags->rotation,

@@ -65,66 +65,53 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
       "lets every page use it through a visitor's browser (default: none)");
   app->add_option("--heartbeat-interval", o->heartbeat_interval_ms,
                   "Milliseconds between a leader's heartbeats")
-      ->check(CLI::Range(1, 60'000))
-      ->capture_default_str();
+      ->check(CLI::Range(1, 60'000));
   app->add_option("--election-timeout", o->election_timeout_ms,
                   "Milliseconds without a leader before an election; at least 5 heartbeats")
-      ->check(CLI::Range(5, 600'000))
-      ->capture_default_str();
+      ->check(CLI::Range(5, 600'000));
   app->add_option("--max-request-bytes", o->max_request_bytes,
                   "Maximum size of a request, in bytes; at most 50 MiB")
-      ->check(CLI::Range(int64_t{1}, INT64_MAX))
-      ->capture_default_str();
+      ->check(CLI::Range(int64_t{1}, INT64_MAX));
   app->add_option("--max-txn-ops", o->max_txn_ops,
                   "Maximum number of operations in one transaction")
-      ->check(CLI::Range(1U, UINT32_MAX))
-      ->capture_default_str();
+      ->check(CLI::Range(1U, UINT32_MAX));
   app->add_option("--max-watches", o->max_watches,
                   "Maximum number of watches on this node; each takes about 500 bytes of memory")
-      ->check(CLI::Range(1, 1'000'000'000))
-      ->capture_default_str();
+      ->check(CLI::Range(1, 1'000'000'000));
   app->add_option("--max-inflight-requests", o->max_inflight_requests,
                   "Maximum number of requests being served at once; more are refused with 'too "
                   "many requests'")
-      ->check(CLI::Range(1, 10'000'000))
-      ->capture_default_str();
+      ->check(CLI::Range(1, 10'000'000));
   app->add_option(
          "--max-http-requests", o->max_http_requests,
          "Maximum number of HTTP requests being served or waiting at once; more are refused")
-      ->check(CLI::Range(1, 1'000'000'000))
-      ->capture_default_str();
+      ->check(CLI::Range(1, 1'000'000'000));
   app->add_option("--max-http-watches", o->max_http_watches,
                   "Maximum number of watches, WebSockets and waiting lock requests over HTTP; more "
                   "are refused")
-      ->check(CLI::Range(1, 1'000'000'000))
-      ->capture_default_str();
+      ->check(CLI::Range(1, 1'000'000'000));
   app->add_flag("--enable-grpc-gateway", o->serves_gateway,
                 "Serve etcd's JSON gateway, /v3/, which the web page needs too (default: true)");
   app->add_option("--processors", o->processors,
                   "Number of processors to start event loops and threads for; a small memory limit "
                   "lowers it. 0: all that the node may use")
-      ->check(CLI::Range(0, 4096))
-      ->capture_default_str();
+      ->check(CLI::Range(0, 4096));
   app->add_option("--memory-limit-bytes", o->memory_limit_bytes,
                   "Memory limit that caches and requests must fit into; 0: the limit of the "
                   "container or machine")
-      ->check(CLI::Range(uint64_t{0}, uint64_t{1} << 50))
-      ->capture_default_str();
+      ->check(CLI::Range(uint64_t{0}, uint64_t{1} << 50));
   app->add_option(
          "--block-cache-bytes", o->block_cache_bytes,
          "Memory for live keys, and for cached blocks, indexes and filters of the database")
-      ->check(CLI::Range(uint64_t{1} << 20, uint64_t{1} << 44))
-      ->capture_default_str();
+      ->check(CLI::Range(uint64_t{1} << 20, uint64_t{1} << 44));
   app->add_option("--memtable-bytes", o->memtable_bytes,
                   "Memory for applied writes that are not yet flushed to the database files; also "
                   "limits how much of the log is replayed after a crash")
-      ->check(CLI::Range(uint64_t{1} << 16, uint64_t{1} << 34))
-      ->capture_default_str();
+      ->check(CLI::Range(uint64_t{1} << 16, uint64_t{1} << 34));
   app->add_option(
          "--wal-bytes-max", o->wal_bytes_max,
          "Maximum total size of the write-ahead log files, all of which are read at startup")
-      ->check(CLI::Range(uint64_t{1} << 20, uint64_t{1} << 40))
-      ->capture_default_str();
+      ->check(CLI::Range(uint64_t{1} << 20, uint64_t{1} << 40));
   // As in etcd 3.6, and before it.
   app->add_option("--watch-progress-notify-interval,--experimental-watch-progress-notify-interval",
                   o->watch_progress_interval_ms,
@@ -148,72 +135,58 @@ void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
 void DefineUpkeepFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
   app->add_option("--auto-compaction-retention", raw->compaction_retention,
                   "How much key history to keep: a duration such as 30m or 12 (hours), or a number "
-                  "of revisions with --auto-compaction-mode=revision; 0: no automatic compaction")
-      ->capture_default_str();
+                  "of revisions with --auto-compaction-mode=revision; 0: no automatic compaction");
   app->add_option("--auto-compaction-mode", raw->compaction_mode,
                   "What --auto-compaction-retention counts: 'periodic' (time) or 'revision'")
-      ->check(CLI::IsMember({"periodic", "revision"}))
-      ->capture_default_str();
+      ->check(CLI::IsMember({"periodic", "revision"}));
   const auto any = CLI::Range(uint64_t{0}, uint64_t{1} << 50);
   app->add_option("--snapshot-catchup-entries", o->snapshot_catchup_entries,
                   "Log entries to keep after they are applied and flushed, so that a lagging "
                   "follower can catch up without a snapshot. Unless this flag is set, a large "
                   "store keeps more while a follower lags")
-      ->check(any)
-      ->capture_default_str();
+      ->check(any);
   app->add_option("--snapshot-catchup-bytes", o->snapshot_catchup_bytes,
                   "Maximum total size of the log entries kept for lagging followers; fewer bytes "
                   "are kept while no follower lags")
-      ->check(any)
-      ->capture_default_str();
+      ->check(any);
   app->add_option("--replay-entries-max", o->replay_entries_max,
                   "Flush to the database files when a restart would have to replay more log "
                   "entries than this")
-      ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 50))
-      ->capture_default_str();
+      ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 50));
   app->add_option("--replay-bytes-max", o->replay_bytes_max,
                   "Flush to the database files when a restart would have to replay more bytes of "
                   "the log than this")
-      ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 50))
-      ->capture_default_str();
+      ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 50));
   app->add_option("--replay-ms-max", o->replay_ms_max,
                   "Flush to the database files when the entries that a restart would have to "
                   "replay took more milliseconds of CPU time to apply than this")
-      ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 40))
-      ->capture_default_str();
+      ->check(CLI::Range(uint64_t{1}, uint64_t{1} << 40));
   app->add_option("--snapshot-format", o->snapshot_format,
                   "Format of the backups that etcdctl and other clients of etcd get: 'etcd', or "
                   "'raftkv', which is faster but which etcd can't restore")
-      ->check(CLI::IsMember({"etcd", "raftkv"}))
-      ->capture_default_str();
+      ->check(CLI::IsMember({"etcd", "raftkv"}));
   app->add_option("--snapshot-rate-bytes", o->snapshot_rate_bytes,
                   "Maximum bytes per second for sending a snapshot to a member, and for writing a "
                   "full backup; at least 1 MiB, or 0 for no limit")
       ->check(CLI::Range(uint64_t{0}, uint64_t{0}) |
-              CLI::Range(uint64_t{1} << 20, uint64_t{1} << 50))
-      ->capture_default_str();
+              CLI::Range(uint64_t{1} << 20, uint64_t{1} << 50));
   app->add_option(
          "--free-space-reserve-bytes", o->free_space_reserve_bytes,
          "Raise the NOSPACE alarm, which refuses puts, below this much free disk; 0: never")
-      ->check(any)
-      ->capture_default_str();
+      ->check(any);
   app->add_option("--quota-backend-bytes", o->quota_backend_bytes,
                   "Raise the NOSPACE alarm, which refuses puts, above this much data; 0: never")
-      ->check(CLI::Range(-(int64_t{1} << 62), INT64_MAX))
-      ->capture_default_str();
+      ->check(CLI::Range(-(int64_t{1} << 62), INT64_MAX));
   app->add_option("--corrupt-check-time,--corrupt-check-time-s,--experimental-corrupt-check-time",
                   o->corrupt_check_time_s,
                   "Time between comparisons of the members' data, in seconds or like 5m; 0: never")
-      ->check(any)
-      ->capture_default_str();
+      ->check(any);
   app->add_option("--defrag-rate-bytes", o->defrag_rate_bytes,
                   "Maximum bytes per second that defragmentation rewrites; 0: no limit")
-      ->check(any)
-      ->capture_default_str();
+      ->check(any);
   app->add_option("--max-learners,--experimental-max-learners", o->max_learners,
                   "Maximum number of learners (members that do not vote), not counting standbys")
-      ->check(CLI::Range(0, INT32_MAX))
-      ->capture_default_str();
+      ->check(CLI::Range(0, INT32_MAX));
 }
 
 constexpr uint64_t kCompactionHoursMax = 100 * 365 * 24;
@@ -347,6 +320,7 @@ void AcceptUnits(CLI::App* app) {
 }
 
 void DefineAllFlags(CLI::App* app, ServerOptions* options, RawOptions* raw) {
+  app->option_defaults()->always_capture_default();  // for the help, and for Apply
   DefineClusterFlags(app, options, &raw->cluster);
   DefineFlags(app, options, raw);
   DefineLogFlags(app, options, &raw->log);

@@ -89,8 +89,7 @@ void DefineRecoveryFlags(CLI::App* app, ServerOptions* options) {
       ->transform(MonthsToDays);
   app->add_option("--backup-log-bytes", flags.log_bytes_max,
                   "Maximum size of the Raft log that a member keeps so that a lagging backup can "
-                  "catch up; beyond that, the backup gets a gap that can't be restored")
-      ->capture_default_str();
+                  "catch up; beyond that, the backup gets a gap that can't be restored");
   backup::AddPlaceFlags(app, &flags.to, /*has_short_names=*/false);
   DefineRestoreFlags(app, options);
   app->add_flag("--heal", options->heals,

@@ -211,11 +211,9 @@ void DefineTlsFlags(CLI::App* app, ServerOptions* options, TlsFlags* flags) {
                 "Serve other members with a self-signed certificate, if there is no "
                 "--peer-cert-file; their certificates are then not verified");
   app->add_option("--self-signed-cert-validity", options->self_signed_years,
-                  "Years for which the certificates of --auto-tls and --peer-auto-tls are valid")
-      ->capture_default_str();
+                  "Years for which the certificates of --auto-tls and --peer-auto-tls are valid");
   app->add_option("--tls-min-version", flags->version_min, "Oldest TLS that is accepted")
-      ->check(CLI::IsMember({"TLS1.2", "TLS1.3"}))
-      ->capture_default_str();
+      ->check(CLI::IsMember({"TLS1.2", "TLS1.3"}));
   app->add_option("--tls-max-version", flags->version_max,
                   "Newest TLS that is accepted: TLS1.2 or TLS1.3");
   app->add_option("--cipher-suites", flags->cipher_suites,
