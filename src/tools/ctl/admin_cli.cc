@@ -12,7 +12,6 @@
 #include "tools/ctl/members/member_set.h"
 #include "tools/ctl/sites/site_calls.h"
 #include "tools/ctl/subcommands.h"
-#include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -51,32 +50,10 @@ struct AdminCli : Subcommands {
   void AddSnapshot(CLI::App* app);
 };
 
-// Adds an option whose text `parse` converts. An error from `parse` is a usage error.
-template <typename Value, typename Parse>
-CLI::Option* AddParsed(CLI::App* command, const std::string& name, Value* value, Parse parse,
-                       const std::string& description) {
-  return command->add_option_function<std::string>(
-      name,
-      [=](const std::string& text) {
-        auto parsed = parse(text);
-        if (!parsed.ok()) throw CLI::ValidationError(name, parsed.status().message());
-        *value = *std::move(parsed);
-      },
-      description);
-}
-
-StatusOr<std::chrono::milliseconds> ParseTimeout(const std::string& text) {
-  if (const std::optional<uint64_t> ms = ParseDurationMs(text)) {
-    return std::chrono::milliseconds(*ms);
-  }
-  return InvalidArgument("'" + text + "' is not a duration (such as 5m)");
-}
-
 void AdminCli::AddMembers(CLI::App* app) {
-  CLI::App* group = AddCommand(app, "member", {.topic = HelpTopic::kMembers, .order = -1},
-                               "List, add, remove and repair the members of the cluster",
-                               "raftkvctl member list");
-  group->require_subcommand(1);
+  CLI::App* group =
+      AddGroup(app, "member", {.topic = HelpTopic::kMembers, .order = -1},
+               "List, add, remove and repair the members of the cluster", "raftkvctl member list");
   Add(group, "list", {.only_reads = true}, "List the members", "raftkvctl member list -w table",
       [](const Context& c) { return RunMemberList(c.client, c.output); });
   CLI::App* add = Add(
@@ -117,9 +94,16 @@ void AdminCli::AddMembers(CLI::App* app) {
   for (CLI::App* command : {add, replace}) {
     command->add_option("name", added.name, "The new member's name")->required();
   }
+  const auto read_urls = [this](const std::string& text) {
+    StatusOr<std::vector<std::string>> urls = ParsePeerUrls(text);
+    if (!urls.ok()) throw CLI::ValidationError("--peer-urls", urls.status().message());
+    added.peer_urls = *std::move(urls);
+  };
   for (CLI::App* command : {add, update, replace}) {
-    AddParsed(command, "--peer-urls", &added.peer_urls, ParsePeerUrls,
-              "Where the other members reach it, http://host:port, separated by commas")
+    command
+        ->add_option_function<std::string>(
+            "--peer-urls", read_urls,
+            "Where the other members reach it, http://host:port, separated by commas")
         ->required();
   }
   add->add_flag("--learner", added.learner,
@@ -127,15 +111,14 @@ void AdminCli::AddMembers(CLI::App* app) {
   add->add_option("--site", added.site,
                   "The member's site. Unless that is an active site, the member becomes a standby")
       ->check(CLI::Validator(CheckSiteArgument, ""));
-  AddParsed(replace, "--timeout", &timeout, ParseTimeout, "How long to wait for the new member")
+  AddDurationOption(replace, "--timeout", &timeout, "How long to wait for the new member")
       ->default_str("10m");
   AddMemberSetCommand(group, this);
 }
 
 void AdminCli::AddMaintenance(CLI::App* app) {
-  CLI::App* alarm = AddCommand(app, "alarm", {.topic = HelpTopic::kHealth, .order = 1},
-                               "List or clear the cluster's alarms", "raftkvctl alarm list");
-  alarm->require_subcommand(1);
+  CLI::App* alarm = AddGroup(app, "alarm", {.topic = HelpTopic::kHealth, .order = 1},
+                             "List or clear the cluster's alarms", "raftkvctl alarm list");
   Add(alarm, "list", {.only_reads = true}, "List the alarms", "raftkvctl alarm list",
       [](const Context& c) { return RunAlarmList(c.client, c.output); });
   Add(alarm, "disarm", "Clear all alarms", "raftkvctl alarm disarm",
@@ -158,10 +141,9 @@ void AdminCli::AddMaintenance(CLI::App* app) {
 
 void AdminCli::AddSnapshot(CLI::App* app) {
   CLI::App* group =
-      AddCommand(app, "snapshot", {.topic = HelpTopic::kBackups},
-                 "Save, check and restore snapshots, which are full backups in one file",
-                 "raftkvctl snapshot save backup.db");
-  group->require_subcommand(1);
+      AddGroup(app, "snapshot", {.topic = HelpTopic::kBackups},
+               "Save, check and restore snapshots, which are full backups in one file",
+               "raftkvctl snapshot save backup.db");
   CLI::App* save = Add(group, "save", "Save a snapshot of a running node in a file",
                        "raftkvctl snapshot save backup.db", [this](const Context& c) {
                          return RunSnapshotSave(c.client, c.output, path, format == "etcd");

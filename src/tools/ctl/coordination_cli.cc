@@ -107,10 +107,9 @@ int CoordinationCli::WithLease(const Context& context,
 
 void CoordinationCli::AddLease(CLI::App* app) {
   CLI::App* group =
-      AddCommand(app, "lease", {.topic = HelpTopic::kLeases},
-                 "Manage leases, whose keys are deleted when nobody renews the lease in time",
-                 "raftkvctl lease grant 60");
-  group->require_subcommand(1);
+      AddGroup(app, "lease", {.topic = HelpTopic::kLeases},
+               "Manage leases, whose keys are deleted when nobody renews the lease in time",
+               "raftkvctl lease grant 60");
   Add(group, "grant", "Make a lease; 'put --lease ID' attaches keys to it",
       "raftkvctl lease grant 60",
       [this](const Context& c) { return RunLeaseGrant(c.client, c.output, ttl); })

@@ -6,9 +6,11 @@
 #include <functional>
 #include <iostream>
 #include <iterator>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "common/cli/cli11.h"
 #include "common/cli/parse.h"
@@ -22,17 +24,13 @@
 #include "tools/ctl/call.h"
 #include "tools/ctl/commands.h"
 #include "tools/ctl/members/member_choice.h"
-#include "tools/ctl/migrate/migrate_cli.h"
-#include "tools/ctl/monitor/monitor_cli.h"
 #include "tools/ctl/printer.h"
-#include "tools/ctl/quotas/quota_cli.h"
 #include "tools/ctl/requests.h"
 #include "tools/ctl/subcommands.h"
 #include "tools/ctl/txn_parser.h"
 #include "tools/ctl/undo/moments.h"
 #include "tools/support/decode_flags.h"
 #include "tools/support/progress.h"
-#include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -42,8 +40,7 @@ struct Flags {
   TlsFlags tls;
   LoginFlags login;
   std::string write_out = "simple";
-  std::string command_timeout = "5s";
-  std::string dial_timeout = "2s";
+  ClientOptions timeouts;
   bool hex = false;
   bool hex_input = false;
   bool cluster = false;
@@ -66,12 +63,14 @@ void AddGlobalOptions(CLI::App* app, Flags* flags) {
   AddLoginOptions(app, &flags->login);
   app->add_option("-w,--write-out", flags->write_out, "simple, json or table")
       ->capture_default_str();
-  app->add_option("--command-timeout", flags->command_timeout,
-                  "Timeout for the whole command, including retries; for get, the timeout for each "
-                  "page of a range")
-      ->capture_default_str();
-  app->add_option("--dial-timeout", flags->dial_timeout, "Timeout for connecting to one endpoint")
-      ->capture_default_str();
+  AddDurationOption(
+      app, "--command-timeout", &flags->timeouts.command_timeout,
+      "Timeout for the whole command, including retries; for get, the timeout for each "
+      "page of a range")
+      ->default_str("5s");
+  AddDurationOption(app, "--dial-timeout", &flags->timeouts.dial_timeout,
+                    "Timeout for connecting to one endpoint")
+      ->default_str("2s");
   app->add_flag("--hex", flags->hex, "Print keys and values as \\xNN (simple output)");
   app->add_flag("--hex-input", flags->hex_input,
                 "Keys and values on the command line (and in txn) are hexadecimal");
@@ -179,9 +178,9 @@ void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
       commands->Add(app, "health", {.topic = HelpTopic::kHealth, .only_reads = true},
                     "Check whether each endpoint serves linearizable reads",
                     "raftkvctl health --endpoints 127.0.0.1:2379,127.0.0.1:22379", run_health);
-  CLI::App* endpoint = AddCommand(app, "endpoint", {.topic = HelpTopic::kHealth},
-                                  "Run 'status' or 'health' under the names that etcdctl uses",
-                                  "raftkvctl endpoint status -w json");
+  CLI::App* endpoint = AddGroup(app, "endpoint", {.topic = HelpTopic::kHealth},
+                                "Run 'status' or 'health' under the names that etcdctl uses",
+                                "raftkvctl endpoint status -w json");
   CLI::App* endpoint_status =
       commands->Add(endpoint, "status", {.only_reads = true},
                     "Show the status of each endpoint, like 'raftkvctl status'",
@@ -190,7 +189,6 @@ void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
       commands->Add(endpoint, "health", {.only_reads = true},
                     "Check the health of each endpoint, like 'raftkvctl health'",
                     "raftkvctl endpoint health --cluster", run_health);
-  endpoint->require_subcommand(1);
   for (CLI::App* command : {status, health, endpoint_status, endpoint_health}) {
     command->add_flag("--cluster", flags->cluster, "Every member, not only --endpoints");
   }
@@ -216,22 +214,10 @@ void AddClusterCommands(CLI::App* app, Flags* flags, Subcommands* commands) {
 }
 
 StatusOr<ClientOptions> ToClientOptions(const Flags& flags) {
-  ClientOptions options;
+  ClientOptions options = flags.timeouts;
   RAFTKV_RETURN_IF_ERROR(SetEndpoints(flags.endpoints, flags.tls, &options));
   RAFTKV_ASSIGN_OR_RETURN(options.login, MakeLogin(flags.login));
   options.explain_problems = true;
-  const auto read = [](const std::string& name, const std::string& text,
-                       std::chrono::milliseconds* out) {
-    const std::optional<uint64_t> ms = ParseDurationMs(text);
-    if (!ms) {
-      return InvalidArgument("--" + name + ": '" + text +
-                             "' is not a duration (such as 5s or 500ms)");
-    }
-    *out = std::chrono::milliseconds(*ms);
-    return Status::Ok();
-  };
-  RAFTKV_RETURN_IF_ERROR(read("command-timeout", flags.command_timeout, &options.command_timeout));
-  RAFTKV_RETURN_IF_ERROR(read("dial-timeout", flags.dial_timeout, &options.dial_timeout));
   return options;
 }
 
@@ -262,6 +248,14 @@ int PrintVersion(const Flags& flags) {
   return std::cout ? kExitOk : kExitFailed;
 }
 
+int RunGiven(const std::vector<std::unique_ptr<Subcommands>>& groups, const Context& context) {
+  std::optional<int> code;
+  for (const auto& group : groups) {
+    if (!code) code = group->Run(context);
+  }
+  return code.value();  // parsing fails unless there is a subcommand
+}
+
 int Main(int argc, char** argv) {
   SilenceGrpc();
   Flags flags;
@@ -270,37 +264,30 @@ int Main(int argc, char** argv) {
   // Otherwise CLI11 2.7 refuses the argument `key` beside --key, since a config file would mix them up.
   app.option_defaults()->configurable(false);
   AddGlobalOptions(&app, &flags);
-  Subcommands basic;
-  AddKeyCommands(&app, &flags, &basic);
-  AddClusterCommands(&app, &flags, &basic);
-  const auto undo = AddUndoCommand(&app);
-  const auto coordination = AddCoordinationCommands(&app);
-  const auto admin = AddAdminCommands(&app);
-  const auto sites = AddSiteCommands(&app);
-  const auto upgrade = AddUpgradeCommands(&app);
-  const auto certs = AddCertsCommands(&app);
-  const auto auth = AddAuthCommands(&app);
-  const auto quotas = AddQuotaCommands(&app);
-  MonitorCli monitor(&app);
-  const auto activity = AddActivityCommands(&app);
-  MigrateCli migrate(&app);
-  const CLI::App* const version =
-      AddCommand(&app, "version", {.only_reads = true}, "Print the version of this program",
-                 "raftkvctl version");
+  std::vector<std::unique_ptr<Subcommands>> groups;
+  Subcommands* const basic = groups.emplace_back(std::make_unique<Subcommands>()).get();
+  AddKeyCommands(&app, &flags, basic);
+  AddClusterCommands(&app, &flags, basic);
+  for (const auto add : {AddUndoCommand, AddCoordinationCommands, AddAdminCommands, AddSiteCommands,
+                         AddUpgradeCommands, AddCertsCommands, AddAuthCommands, AddQuotaCommands,
+                         AddMonitorCommands, AddActivityCommands, AddMigrateCommand}) {
+    groups.push_back(add(&app));
+  }
+  basic->Add(&app, "version", {.only_reads = true}, "Print the version of this program",
+             "raftkvctl version", [&flags](const Context&) { return PrintVersion(flags); });
   app.require_subcommand(1);
   if (const auto code = cli::Parse(&app, argc, argv, Topics(app))) {
     // CLI11 has a number for every kind of mistake; scripts need only one.
     return *code == 0 ? kExitOk : kExitUsage;
   }
-  if (*version) return PrintVersion(flags);
   const size_t after_dashes = WordsAfterDashes(argc, argv);
-  if (flags.login.has_password() || auth->has_password() || migrate.has_password() ||
-      undo->has_password())
+  if (flags.login.has_password() || std::ranges::any_of(groups, &Subcommands::has_password))
     HideArguments(argc, argv);
   const WordEncoding words = flags.hex_input ? WordEncoding::kHex : WordEncoding::kBytes;
   const Output no_printer{nullptr, &std::cout, &std::cerr};
-  // Run this before this client's certificates are read, because it may be what creates them.
-  if (const auto ran = certs->Run({nullptr, no_printer, words, after_dashes})) return *ran;
+  // These need no client, and certs may be what creates this client's certificates.
+  if (app.got_subcommand("certs") || app.got_subcommand("version"))
+    return RunGiven(groups, {nullptr, no_printer, words, after_dashes});
   const StatusOr<ClientOptions> options = ToClientOptions(flags);
   if (!options.ok()) return UsageError(no_printer, options.status().message());
   if (const Status status = flags.decode.Prepare(); !status.ok()) {
@@ -312,19 +299,8 @@ int Main(int argc, char** argv) {
   if (!printer.ok()) return UsageError(no_printer, printer.status().message());
   Client client(*options, Clock::Real());
   const Output output{printer->get(), &std::cout, &std::cerr};
-  const Context context{&client, output, words, after_dashes, flags.write_out == "json"};
-  std::optional<int> ran = basic.Run(context);
-  if (!ran) ran = undo->Run(context);
-  if (!ran) ran = admin->Run(context);
-  if (!ran) ran = sites->Run(context);
-  if (!ran) ran = upgrade->Run(context);
-  if (!ran) ran = coordination->Run(context);
-  if (!ran) ran = auth->Run(context);
-  if (!ran) ran = quotas->Run(context);
-  if (!ran) ran = activity->Run(context);
-  if (!ran) ran = monitor.Run(&client, output, flags.write_out == "json");
-  if (!ran) ran = migrate.Run(*options, output);
-  const int code = ran.value();  // parsing fails unless there is a subcommand
+  const int code =
+      RunGiven(groups, {&client, output, words, after_dashes, flags.write_out == "json"});
   // A full disk or a closed pipe must not look like a result.
   std::cout.flush();
   if (!std::cout && code == kExitOk) {

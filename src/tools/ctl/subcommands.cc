@@ -7,6 +7,8 @@
 
 #include <CLI/CLI.hpp>
 
+#include "tools/support/text.h"
+
 namespace raftkv::tools::ctl {
 namespace {
 
@@ -51,14 +53,31 @@ const char* HelpTopicTitle(HelpTopic topic) {
   return "Other";
 }
 
-}  // namespace
-
 CLI::App* AddCommand(CLI::App* app, const std::string& name, CommandTraits traits,
                      const std::string& description, const std::string& example) {
   CLI::App* command =
       app->add_subcommand(std::make_shared<CommandWithTraits>(app, name, description, traits));
   command->footer("Example:\n  " + example);
   return command;
+}
+
+}  // namespace
+
+CLI::App* AddGroup(CLI::App* app, const std::string& name, CommandTraits traits,
+                   const std::string& description, const std::string& example) {
+  return AddCommand(app, name, traits, description, example)->require_subcommand(1);
+}
+
+CLI::Option* AddDurationOption(CLI::App* command, const std::string& name,
+                               std::chrono::milliseconds* duration,
+                               const std::string& description) {
+  const auto read = [name, duration](const std::string& text) {
+    const std::optional<uint64_t> ms = ParseDurationMs(text);
+    if (!ms)
+      throw CLI::ValidationError(name, "'" + text + "' is not a duration (such as 5s or 10m)");
+    *duration = std::chrono::milliseconds(*ms);
+  };
+  return command->add_option_function<std::string>(name, read, description)->type_name("DURATION");
 }
 
 std::vector<cli::Topic> SubcommandTopics(const CLI::App& app) {

@@ -1,6 +1,7 @@
 // Declares raftkvctl's subcommands, and runs the one that the command line names.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -15,7 +16,8 @@
 
 namespace CLI {
 class App;
-}
+class Option;
+}  // namespace CLI
 
 namespace raftkv::tools::ctl {
 
@@ -40,9 +42,13 @@ struct CommandTraits {
   bool only_reads = false;
 };
 
-// Adds a subcommand with an example in its help.
-CLI::App* AddCommand(CLI::App* app, const std::string& name, CommandTraits traits,
-                     const std::string& description, const std::string& example);
+// Adds a subcommand that only groups others, one of which must follow it.
+CLI::App* AddGroup(CLI::App* app, const std::string& name, CommandTraits traits,
+                   const std::string& description, const std::string& example);
+
+// Adds a flag that takes what ParseDurationMs does.
+CLI::Option* AddDurationOption(CLI::App* command, const std::string& name,
+                               std::chrono::milliseconds* duration, const std::string& description);
 
 // Returns the subcommands of `app`, grouped for its help.
 std::vector<cli::Topic> SubcommandTopics(const CLI::App& app);
@@ -73,7 +79,7 @@ class Subcommands {
 
   virtual ~Subcommands() = default;
 
-  // Calls AddCommand, and remembers `run` for the new subcommand.
+  // Adds a subcommand with an example in its help, and remembers `run` for it.
   CLI::App* Add(CLI::App* app, const std::string& name, CommandTraits traits,
                 const std::string& description, const std::string& example, Runner run);
   CLI::App* Add(CLI::App* app, const std::string& name, const std::string& description,
@@ -108,5 +114,14 @@ std::unique_ptr<Subcommands> AddUpgradeCommands(CLI::App* app);
 std::unique_ptr<Subcommands> AddCertsCommands(CLI::App* app);
 // Adds user, role and auth (auth_cli.cc).
 std::unique_ptr<Subcommands> AddAuthCommands(CLI::App* app);
+
+// Adds quota (quotas/quota_cli.cc).
+std::unique_ptr<Subcommands> AddQuotaCommands(CLI::App* app);
+
+// Adds top and doctor (monitor/monitor_cli.cc).
+std::unique_ptr<Subcommands> AddMonitorCommands(CLI::App* app);
+
+// Adds migrate (migrate/migrate_cli.cc).
+std::unique_ptr<Subcommands> AddMigrateCommand(CLI::App* app);
 
 }  // namespace raftkv::tools::ctl

@@ -133,8 +133,7 @@ ClientControl::ClientControl(Subcommands* commands, CLI::App* app) {
 
   constexpr char kExample[] = "raftkvctl limit set --user batch --requests 100 --bytes 1MB";
   CLI::App* const limit =
-      AddCommand(app, "limit", kTraits, "Limit a client's rate of requests and bytes", kExample);
-  limit->require_subcommand(1);
+      AddGroup(app, "limit", kTraits, "Limit a client's rate of requests and bytes", kExample);
   CLI::App* const set = commands->Add(
       limit, "set", "Set or replace a client's rate limit, which each member enforces separately",
       kExample, std::bind_front(&ClientControl::SetLimit, this));

@@ -14,10 +14,9 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
     return format->count() > 0 && format->as<std::string>() == "json";
   };
   CLI::App* group =
-      AddCommand(app, "backup", {.topic = HelpTopic::kBackups},
-                 "Manage, verify and restore the continuous backup that raftkvd --backup-to writes",
-                 "raftkvctl backup list /mnt/backup");
-  group->require_subcommand(1);
+      AddGroup(app, "backup", {.topic = HelpTopic::kBackups},
+               "Manage, verify and restore the continuous backup that raftkvd --backup-to writes",
+               "raftkvctl backup list /mnt/backup");
   commands->Add(group, "now", "Take a full backup now, and wait until the cluster has read it back",
                 "raftkvctl backup now", [as_json](const Context& c) {
                   return RunBackupNow(c.client, c.output, as_json());
@@ -83,11 +82,10 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
 void BackupCli::AddRollback(CLI::App* app, Subcommands* commands) {
   using Choice = datadir::RollbackChoice::Kind;
   CLI::App* group =
-      AddCommand(app, "rollback", {.topic = HelpTopic::kBackups},
-                 "Choose between the members' data and a newer backup, after the members were "
-                 "rolled back to disk snapshots. Run it on one member's machine; it needs no login",
-                 "raftkvctl rollback accept /var/lib/raftkv/data");
-  group->require_subcommand(1);
+      AddGroup(app, "rollback", {.topic = HelpTopic::kBackups},
+               "Choose between the members' data and a newer backup, after the members were "
+               "rolled back to disk snapshots. Run it on one member's machine; it needs no login",
+               "raftkvctl rollback accept /var/lib/raftkv/data");
   const auto add = [&](const char* name, Choice choice, const char* help, const char* example) {
     const auto run = [this, choice](const Subcommands::Context& c) {
       return RunRollback(c.output, data_dir_, choice);

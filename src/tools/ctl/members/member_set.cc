@@ -13,7 +13,6 @@
 #include "common/url.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/members/member_commands.h"
-#include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -213,19 +212,14 @@ class MemberSetter {
 void AddMemberSetCommand(CLI::App* group, Subcommands* commands) {
   struct Arguments {
     std::string members;
-    std::string timeout = "10m";
+    std::chrono::milliseconds timeout = std::chrono::minutes(10);
     std::string needed_file;
   };
   const auto given = std::make_shared<Arguments>();
   const auto run = [given](const Subcommands::Context& c) {
     StatusOr<std::vector<NewMember>> wanted = ParseWantedMembers(given->members);
     if (!wanted.ok()) return UsageError(c.output, "member set: " + wanted.status().message());
-    const std::optional<uint64_t> ms = ParseDurationMs(given->timeout);
-    if (!ms) {
-      return UsageError(c.output,
-                        "--timeout: '" + given->timeout + "' is not a duration (such as 5m)");
-    }
-    return MemberSetter(c.client, c.output, *std::move(wanted)).Run(std::chrono::milliseconds(*ms));
+    return MemberSetter(c.client, c.output, *std::move(wanted)).Run(given->timeout);
   };
   CLI::App* set = commands->Add(
       group, "set",
@@ -235,7 +229,8 @@ void AddMemberSetCommand(CLI::App* group, Subcommands* commands) {
       "n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380,n3=http://10.0.0.3:2380",
       run);
   set->add_option("members", given->members, "All members: name=peer-url,...")->required();
-  set->add_option("--timeout", given->timeout, "How long to keep trying")->capture_default_str();
+  AddDurationOption(set, "--timeout", &given->timeout, "How long to keep trying")
+      ->default_str("10m");
   set->add_option("--only-if-exists", given->needed_file,
                   "Do nothing, and succeed, unless this file exists: for a hook that also runs "
                   "before the cluster is installed")

@@ -98,10 +98,9 @@ int FinalizeUpgrade(const Subcommands::Context& c) {
 std::unique_ptr<Subcommands> AddUpgradeCommands(CLI::App* app) {
   auto commands = std::make_unique<Subcommands>();
   CLI::App* const upgrade =
-      AddCommand(app, "upgrade", {.topic = HelpTopic::kMembers},
-                 "Show or finalize an upgrade that raftkvd --hold-upgrades keeps reversible",
-                 "raftkvctl upgrade status");
-  upgrade->require_subcommand(1);
+      AddGroup(app, "upgrade", {.topic = HelpTopic::kMembers},
+               "Show or finalize an upgrade that raftkvd --hold-upgrades keeps reversible",
+               "raftkvctl upgrade status");
   commands->Add(upgrade, "status", {.only_reads = true},
                 "Show each member's version, and whether it holds the upgrade",
                 "raftkvctl upgrade status", ShowUpgrade);

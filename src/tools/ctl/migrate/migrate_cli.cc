@@ -1,10 +1,46 @@
-#include "tools/ctl/migrate/migrate_cli.h"
-
+// Defines the command line of `migrate`.
 #include <CLI/CLI.hpp>
+#include <memory>
+#include <string>
 
-#include "tools/support/text.h"
+#include "tools/client/password.h"
+#include "tools/client/tls_flags.h"
+#include "tools/ctl/migrate/migration.h"
+#include "tools/ctl/subcommands.h"
 
 namespace raftkv::tools::ctl {
+namespace {
+
+class MigrateCli final : public Subcommands {
+ public:
+  explicit MigrateCli(CLI::App* app);
+
+  bool has_password() const override {
+    return from_.login.has_password() || to_.login.has_password();
+  }
+
+ private:
+  struct ClusterFlags {
+    std::string flag_prefix;
+    std::string endpoints;
+    TlsFlags tls;
+    LoginFlags login;
+
+    void AddTo(CLI::App* command, const std::string& flag, const std::string& cluster,
+               const std::string& user_variable);
+    Status ApplyTo(ClientOptions* options) const;
+  };
+
+  void AddTrialFlags();
+  // Only the timeouts of `common` are used, so that one cluster never gets the credentials for the other.
+  int Migrate(const ClientOptions& common, const Output& output) const;
+
+  CLI::App* command_;
+  ClusterFlags from_;
+  ClusterFlags to_;
+  std::string passwords_;
+  MigrationOptions options_;  // without the clusters and the passwords
+};
 
 void MigrateCli::ClusterFlags::AddTo(CLI::App* command, const std::string& flag,
                                      const std::string& cluster, const std::string& user_variable) {
@@ -27,10 +63,11 @@ Status MigrateCli::ClusterFlags::ApplyTo(ClientOptions* options) const {
 }
 
 MigrateCli::MigrateCli(CLI::App* app)
-    : command_(AddCommand(app, "migrate", {.topic = HelpTopic::kBackups},
-                          "Copy a running etcd or raftkv cluster to an empty one, and follow its "
-                          "changes until Ctrl-C",
-                          "raftkvctl migrate --from etcd1:2379 --to raftkv1:2379")) {
+    : command_(Add(app, "migrate", {.topic = HelpTopic::kBackups},
+                   "Copy a running etcd or raftkv cluster to an empty one, and follow its "
+                   "changes until Ctrl-C",
+                   "raftkvctl migrate --from etcd1:2379 --to raftkv1:2379",
+                   [this](const Context& c) { return Migrate(c.client->options(), c.output); })) {
   from_.AddTo(command_, "--from", "source", "RAFTKVCTL_FROM_USER");
   to_.AddTo(command_, "--to", "target", "RAFTKVCTL_TO_USER");
   command_->add_option(
@@ -77,24 +114,13 @@ void MigrateCli::AddTrialFlags() {
           "--compare-rate", options_.compare_rate,
           "How many unchanged keys per second a trial compares again, at most (default: 500)")
       ->check(CLI::Range(1, 5000));
-  const auto add_duration = [this](const std::string& flag, std::chrono::milliseconds* duration,
-                                   const std::string& help) {
-    const auto parse = [flag, duration](const std::string& text) {
-      const std::optional<uint64_t> ms = ParseDurationMs(text);
-      if (!ms)
-        throw CLI::ValidationError(flag, "'" + text + "' is not a duration (such as 5s or 10m)");
-      *duration = std::chrono::milliseconds(*ms);
-    };
-    command_->add_option_function<std::string>(flag, parse, help)->type_name("DURATION");
-  };
-  add_duration("--report-interval", &options_.report_interval,
-               "How often a trial reports lag, size and read times (default: 1m)");
-  add_duration("--max-lag", &options_.lag_max,
-               "Warn during a trial when the copy lags by more than this (default: 2s)");
+  AddDurationOption(command_, "--report-interval", &options_.report_interval,
+                    "How often a trial reports lag, size and read times (default: 1m)");
+  AddDurationOption(command_, "--max-lag", &options_.lag_max,
+                    "Warn during a trial when the copy lags by more than this (default: 2s)");
 }
 
-std::optional<int> MigrateCli::Run(const ClientOptions& common, const Output& output) const {
-  if (!*command_) return std::nullopt;
+int MigrateCli::Migrate(const ClientOptions& common, const Output& output) const {
   if (common.login != nullptr)
     return UsageError(output,
                       "migrate: use --from-user and --to-user instead of --user or RAFTKVCTL_USER");
@@ -117,6 +143,12 @@ std::optional<int> MigrateCli::Run(const ClientOptions& common, const Output& ou
     return UsageError(output, "--to: " + status.message());
   }
   return RunMigration(options, output);
+}
+
+}  // namespace
+
+std::unique_ptr<Subcommands> AddMigrateCommand(CLI::App* app) {
+  return std::make_unique<MigrateCli>(app);
 }
 
 }  // namespace raftkv::tools::ctl

@@ -1,6 +1,6 @@
-#include "tools/ctl/quotas/quota_cli.h"
-
+// Implements `raftkvctl quota`.
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -10,6 +10,7 @@
 #include "tools/ctl/activity/report_formats.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/quotas/quota_report.h"
+#include "tools/ctl/subcommands.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -19,9 +20,8 @@ class QuotaCommands final : public Subcommands {
   explicit QuotaCommands(CLI::App* app) {
     constexpr char kExample[] = "raftkvctl quota set /registry/events/ --bytes 1GiB --keys 500000";
     constexpr char kPrefixHelp[] = "The prefix that the quota applies to; '' means all keys";
-    CLI::App* const quota = AddCommand(app, "quota", {.topic = HelpTopic::kSecurity, .order = 1},
-                                       "Limit the keys and bytes under a prefix", kExample);
-    quota->require_subcommand(1);
+    CLI::App* const quota = AddGroup(app, "quota", {.topic = HelpTopic::kSecurity, .order = 1},
+                                     "Limit the keys and bytes under a prefix", kExample);
     CLI::App* const set = Add(quota, "set", "Set a quota, or replace the one on this prefix",
                               kExample, std::bind_front(&QuotaCommands::Set, this));
     set->add_option("prefix", prefix_, kPrefixHelp)->required();

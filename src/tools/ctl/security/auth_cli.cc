@@ -66,9 +66,8 @@ int AuthCli::WithPermission(const Context& c,
 
 void AuthCli::AddUser(CLI::App* app) {
   CLI::App* group =
-      AddCommand(app, "user", {.topic = HelpTopic::kSecurity}, "Add, change and list users",
-                 "raftkvctl user add alice\n  raftkvctl user grant-role alice reader");
-  group->require_subcommand(1);
+      AddGroup(app, "user", {.topic = HelpTopic::kSecurity}, "Add, change and list users",
+               "raftkvctl user add alice\n  raftkvctl user grant-role alice reader");
   CLI::App* add = Add(group, "add", "Add a user; asks for the new password",
                       "raftkvctl user add alice", [this](const Context& c) { return RunAdd(c); });
   CLI::App* remove =
@@ -113,12 +112,10 @@ void AuthCli::AddUser(CLI::App* app) {
 }
 
 void AuthCli::AddRole(CLI::App* app) {
-  CLI::App* group =
-      AddCommand(app, "role", {.topic = HelpTopic::kSecurity},
-                 "Add, change and list roles, which say what users may read and write",
-                 "raftkvctl role add reader\n"
-                 "  raftkvctl role grant-permission reader read --prefix config/");
-  group->require_subcommand(1);
+  CLI::App* group = AddGroup(app, "role", {.topic = HelpTopic::kSecurity},
+                             "Add, change and list roles, which say what users may read and write",
+                             "raftkvctl role add reader\n"
+                             "  raftkvctl role grant-permission reader read --prefix config/");
   CLI::App* add =
       Add(group, "add", "Add a role, without permissions at first", "raftkvctl role add reader",
           [this](const Context& c) { return RunRoleAdd(c.client, c.output, role); });
@@ -155,9 +152,8 @@ void AuthCli::AddRole(CLI::App* app) {
 
 void AuthCli::AddAuth(CLI::App* app) {
   CLI::App* group =
-      AddCommand(app, "auth", {.topic = HelpTopic::kSecurity}, "Turn authentication on or off",
-                 "raftkvctl user add root\n  raftkvctl auth enable");
-  group->require_subcommand(1);
+      AddGroup(app, "auth", {.topic = HelpTopic::kSecurity}, "Turn authentication on or off",
+               "raftkvctl user add root\n  raftkvctl auth enable");
   Add(group, "enable",
       "Turn authentication on, so that clients must log in. This needs the user root, who gets the "
       "role root",

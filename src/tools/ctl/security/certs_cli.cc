@@ -303,10 +303,9 @@ Status CertsCli::Show(const Output& output) const {
 
 CertsCli::CertsCli(CLI::App* app) {
   CLI::App* const group =
-      AddCommand(app, "certs", {.topic = HelpTopic::kSecurity},
-                 "Create, renew and revoke a cluster's TLS certificates; no node needs to run",
-                 "raftkvctl certs create --member n1=n1.example.com,10.0.0.1 --client root");
-  group->require_subcommand(1);
+      AddGroup(app, "certs", {.topic = HelpTopic::kSecurity},
+               "Create, renew and revoke a cluster's TLS certificates; no node needs to run",
+               "raftkvctl certs create --member n1=n1.example.com,10.0.0.1 --client root");
   CLI::App* const create = AddWithDirectory(
       group, "create",
       "Create a certificate authority (CA), and certificates for members and clients. If you run "

@@ -103,10 +103,9 @@ class SiteCommands final : public Subcommands {
  public:
   explicit SiteCommands(CLI::App* app) {
     CLI::App* const site =
-        AddCommand(app, "site", {.topic = HelpTopic::kMembers},
-                   "Manage sites (data centres): which one is active, and which is the standby",
-                   "raftkvctl site list");
-    site->require_subcommand(1);
+        AddGroup(app, "site", {.topic = HelpTopic::kMembers},
+                 "Manage sites (data centres): which one is active, and which is the standby",
+                 "raftkvctl site list");
     Add(site, "list", {.only_reads = true}, "List the members by site, with each standby's lag",
         "raftkvctl site list", ListSites);
     CLI::App* const set = Add(
