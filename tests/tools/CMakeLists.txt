@@ -1,7 +1,7 @@
 raftkv_test(tools_ctl_test
   SOURCES ctl/ctl_admin_test.cc ctl/ctl_auth_test.cc ctl/ctl_certs_test.cc ctl/ctl_client_test.cc ctl/ctl_coordination_test.cc ctl/ctl_printer_test.cc
           ctl/ctl_forecast_test.cc ctl/ctl_monitor_test.cc ctl/ctl_program_test.cc ctl/ctl_range_test.cc ctl/ctl_requests_test.cc ctl/ctl_snapshot_test.cc ctl/ctl_tls_test.cc
-          ctl/ctl_backup_pipe_test.cc ctl/ctl_member_choice_test.cc ctl/ctl_trial_test.cc
+          ctl/ctl_backup_pipe_test.cc ctl/ctl_member_choice_test.cc ctl/ctl_sentences_test.cc ctl/ctl_trial_test.cc
   DEPENDS raftkv_ctl raftkv_migrate raftkv_store)
 target_compile_definitions(tools_ctl_test PRIVATE RAFTKVCTL="$<TARGET_FILE:raftkvctl>")
 add_dependencies(tools_ctl_test raftkvctl)

@@ -7,6 +7,7 @@
 #include "tools/client/range_reader.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/members/member_choice.h"
+#include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
@@ -94,7 +95,8 @@ int RunCompact(Client* client, const Output& output,
   etcdserverpb::CompactionResponse response;
   const CallResult result = client->Write(Bind<KV>(&KV::Stub::Compact, request, &response));
   if (const int code = Report(result, "compact", output); code != kExitOk) return code;
-  *output.out << output.printer->Compact(response, request.revision());
+  *output.out << output.printer->Done(response,
+                                      "compacted revision " + std::to_string(request.revision()));
   return kExitOk;
 }
 
@@ -173,7 +175,8 @@ int RunMoveLeader(Client* client, const Output& output, uint64_t target) {
     return kExitUnknown;
   }
   if (const int code = Report(result, "move-leader", output); code != kExitOk) return code;
-  *output.out << output.printer->MoveLeader(response, leader->id, target);
+  *output.out << output.printer->Done(
+      response, "Leadership transferred from " + IdText(leader->id) + " to " + IdText(target));
   return kExitOk;
 }
 

@@ -30,7 +30,7 @@ int RunLeaseRevoke(Client* client, const Output& output, int64_t id) {
   const CallResult result =
       client->Write(Bind<Lease>(&Lease::Stub::LeaseRevoke, request, &response));
   if (const int code = Report(result, "lease revoke", output); code != kExitOk) return code;
-  *output.out << output.printer->LeaseRevoke(response, id);
+  *output.out << output.printer->Done(response, "lease " + LeaseIdText(id) + " revoked");
   return kExitOk;
 }
 

@@ -67,13 +67,11 @@ class Printer {
                               bool is_last) = 0;
   virtual std::string Del(const etcdserverpb::DeleteRangeResponse& response) = 0;
   virtual std::string Txn(const etcdserverpb::TxnResponse& response) = 0;
-  virtual std::string Compact(const etcdserverpb::CompactionResponse& response,
-                              int64_t revision) = 0;
+  // Formats the answer to a change for which the text has only the sentence `done`.
+  virtual std::string Done(const google::protobuf::Message& response, const std::string& done) = 0;
   // Formats the events, or a progress notification if there are none.
   virtual std::string Watch(const etcdserverpb::WatchResponse& response) = 0;
   virtual std::string LeaseGrant(const etcdserverpb::LeaseGrantResponse& response) = 0;
-  virtual std::string LeaseRevoke(const etcdserverpb::LeaseRevokeResponse& response,
-                                  int64_t id) = 0;
   // Formats the time that a lease has left. `keys` says whether its keys were asked for.
   virtual std::string LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveResponse& response,
                                       bool keys) = 0;
@@ -82,26 +80,15 @@ class Printer {
   virtual std::string MemberList(const etcdserverpb::MemberListResponse& response) = 0;
   virtual std::string Status(const std::vector<EndpointStatus>& endpoints) = 0;
   virtual std::string Health(const std::vector<EndpointHealth>& endpoints) = 0;
-  virtual std::string MoveLeader(const etcdserverpb::MoveLeaderResponse& response, uint64_t from,
-                                 uint64_t to) = 0;
   // Formats the answer to `member add`. `flags` are the flags that start the new member.
   virtual std::string MemberAdd(const etcdserverpb::MemberAddResponse& response,
                                 const std::vector<std::string>& flags) = 0;
-  virtual std::string MemberRemove(const etcdserverpb::MemberRemoveResponse& response,
-                                   uint64_t id) = 0;
-  virtual std::string MemberPromote(const etcdserverpb::MemberPromoteResponse& response,
-                                    uint64_t id) = 0;
-  virtual std::string MemberUpdate(const etcdserverpb::MemberUpdateResponse& response,
-                                   uint64_t id) = 0;
   virtual std::string Alarms(const etcdserverpb::AlarmResponse& response) = 0;
   virtual std::string Defragment(const etcdserverpb::DefragmentResponse& response,
                                  const std::string& endpoint) = 0;
   virtual std::string HashKv(const std::vector<EndpointHash>& endpoints) = 0;
   virtual std::string SnapshotSaved(const SnapshotSummary& snapshot, const std::string& path) = 0;
   virtual std::string SnapshotStatus(const SnapshotSummary& snapshot) = 0;
-  // Formats a change of users, roles or authentication; `done` describes it.
-  virtual std::string AuthChange(const etcdserverpb::ResponseHeader& header,
-                                 const std::string& done) = 0;
   virtual std::string AuthStatus(const etcdserverpb::AuthStatusResponse& response) = 0;
   virtual std::string UserGet(const std::string& name,
                               const etcdserverpb::AuthUserGetResponse& response) = 0;
@@ -127,6 +114,10 @@ StatusOr<std::unique_ptr<Printer>> NewPrinter(const std::string& format,
 
 std::unique_ptr<Printer> NewSimplePrinter(const PrinterOptions& options);
 std::unique_ptr<Printer> NewJsonPrinter(const decode::Decoder* decoder = nullptr);
+
+// Returns a sentence such as "Member a2 removed from cluster b1", where `what` is "removed from".
+std::string MemberChangeText(const etcdserverpb::ResponseHeader& header, uint64_t id,
+                             const char* what);
 
 // Formats a lease id as etcdctl prints it: 16 characters, a negative one with its sign.
 std::string LeaseIdText(int64_t id);

@@ -1,8 +1,7 @@
 // Prints the two formats for people: simple and table.
-#include <cinttypes>
-#include <cstdio>
 
-#include "common/coding.h"
+#include <fmt/core.h>
+
 #include "common/formats/terminal.h"
 #include "common/text.h"
 #include "decode/decoder.h"
@@ -46,14 +45,9 @@ std::vector<std::string> StatusCells(const EndpointStatus& status) {
 }
 
 std::vector<std::string> SnapshotCells(const SnapshotSummary& snapshot) {
-  std::string hash;
-  AppendBigEndian32(&hash, snapshot.hash);
-  return {Hex(hash),
-          std::to_string(snapshot.revision),
-          std::to_string(snapshot.keys),
-          HumanBytes(snapshot.bytes),
-          std::to_string(snapshot.records),
-          IdText(snapshot.cluster_id)};
+  return {fmt::format("{:08x}", snapshot.hash), std::to_string(snapshot.revision),
+          std::to_string(snapshot.keys),        HumanBytes(snapshot.bytes),
+          std::to_string(snapshot.records),     IdText(snapshot.cluster_id)};
 }
 
 class SimplePrinter : public Printer {
@@ -90,8 +84,8 @@ class SimplePrinter : public Printer {
     return out;
   }
 
-  std::string Compact(const etcdserverpb::CompactionResponse&, int64_t revision) override {
-    return "compacted revision " + std::to_string(revision) + "\n";
+  std::string Done(const google::protobuf::Message&, const std::string& done) override {
+    return done + "\n";
   }
 
   std::string Watch(const etcdserverpb::WatchResponse& response) override {
@@ -115,9 +109,6 @@ class SimplePrinter : public Printer {
   std::string LeaseGrant(const etcdserverpb::LeaseGrantResponse& response) override {
     return "lease " + LeaseIdText(response.id()) + " granted with TTL(" +
            std::to_string(response.ttl()) + "s)\n";
-  }
-  std::string LeaseRevoke(const etcdserverpb::LeaseRevokeResponse&, int64_t id) override {
-    return "lease " + LeaseIdText(id) + " revoked\n";
   }
   std::string LeaseTimeToLive(const etcdserverpb::LeaseTimeToLiveResponse& response,
                               bool keys) override {
@@ -166,30 +157,12 @@ class SimplePrinter : public Printer {
     return out;
   }
 
-  std::string MoveLeader(const etcdserverpb::MoveLeaderResponse&, uint64_t from,
-                         uint64_t to) override {
-    return "Leadership transferred from " + IdText(from) + " to " + IdText(to) + "\n";
-  }
-
   std::string MemberAdd(const etcdserverpb::MemberAddResponse& response,
                         const std::vector<std::string>& flags) override {
-    return MemberLine(response, response.member().id(), "added to") +
-           "\nStart it, with an empty data directory:\n  raftkvd \\\n    " +
+    return MemberChangeText(response.header(), response.member().id(), "added to") +
+           "\n\nStart it, with an empty data directory:\n  raftkvd \\\n    " +
            Join(flags, " \\\n    ") + "\n";
   }
-  std::string MemberRemove(const etcdserverpb::MemberRemoveResponse& response,
-                           uint64_t id) override {
-    return MemberLine(response, id, "removed from");
-  }
-  std::string MemberPromote(const etcdserverpb::MemberPromoteResponse& response,
-                            uint64_t id) override {
-    return MemberLine(response, id, "promoted in");
-  }
-  std::string MemberUpdate(const etcdserverpb::MemberUpdateResponse& response,
-                           uint64_t id) override {
-    return MemberLine(response, id, "updated in");
-  }
-
   std::string Alarms(const etcdserverpb::AlarmResponse& response) override {
     std::string out;
     for (const auto& alarm : response.alarms()) {
@@ -224,9 +197,6 @@ class SimplePrinter : public Printer {
            "\n";
   }
 
-  std::string AuthChange(const etcdserverpb::ResponseHeader&, const std::string& done) override {
-    return done + "\n";
-  }
   std::string AuthStatus(const etcdserverpb::AuthStatusResponse& response) override {
     return std::string("Authentication Status: ") + (response.enabled() ? "true" : "false") +
            "\nAuthRevision: " + std::to_string(response.authrevision()) + "\n";
@@ -282,12 +252,6 @@ class SimplePrinter : public Printer {
       out += "\n";
     }
     return out;
-  }
-
-  template <typename Response>
-  static std::string MemberLine(const Response& response, uint64_t id, const char* what) {
-    return "Member " + IdText(id) + " " + what + " cluster " +
-           IdText(response.header().cluster_id()) + "\n";
   }
 
   std::string Bytes(const std::string& bytes) const {
@@ -396,13 +360,13 @@ StatusOr<std::unique_ptr<Printer>> NewPrinter(const std::string& format,
   return InvalidArgument("unknown output format '" + format + "' (simple, json or table)");
 }
 
-std::string LeaseIdText(int64_t id) {
-  // Go's %016x counts the sign.
-  const uint64_t magnitude = id < 0 ? -static_cast<uint64_t>(id) : static_cast<uint64_t>(id);
-  char text[24];
-  std::snprintf(text, sizeof(text), id < 0 ? "-%015" PRIx64 : "%016" PRIx64, magnitude);
-  return text;
+std::string MemberChangeText(const etcdserverpb::ResponseHeader& header, uint64_t id,
+                             const char* what) {
+  return "Member " + IdText(id) + " " + what + " cluster " + IdText(header.cluster_id());
 }
+
+// Like Go's %016x, this counts the sign.
+std::string LeaseIdText(int64_t id) { return fmt::format("{:016x}", id); }
 
 std::string RangeText(const std::string& key, const std::string& range_end) {
   const bool is_open = range_end.size() == 1 && range_end[0] == '\0';
@@ -410,13 +374,9 @@ std::string RangeText(const std::string& key, const std::string& range_end) {
 }
 
 std::string DurationText(uint64_t microseconds) {
-  char text[48];
-  if (microseconds >= 1'000'000) {
-    std::snprintf(text, sizeof(text), "%.6gs", static_cast<double>(microseconds) / 1e6);
-  } else {
-    std::snprintf(text, sizeof(text), "%.6gms", static_cast<double>(microseconds) / 1e3);
-  }
-  return text;
+  const auto amount = static_cast<double>(microseconds);
+  return amount >= 1e6 ? fmt::format("{:.6g}s", amount / 1e6)
+                       : fmt::format("{:.6g}ms", amount / 1e3);
 }
 
 }  // namespace raftkv::tools::ctl

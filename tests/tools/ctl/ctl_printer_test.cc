@@ -125,7 +125,8 @@ TEST_F(PrinterTest, Leases) {
   EXPECT_EQ(simple_->LeaseGrant(granted), "lease 000000000000004d granted with TTL(30s)\n");
   EXPECT_EQ(json_->LeaseGrant(granted), R"({"ID":77,"TTL":30,"Error":""})"
                                         "\n");
-  EXPECT_EQ(simple_->LeaseRevoke({}, -3), "lease -000000000000003 revoked\n");
+  EXPECT_EQ(LeaseIdText(-3), "-000000000000003");
+  EXPECT_EQ(LeaseIdText(INT64_MIN), "-8000000000000000");
   const auto left = Parse<etcdserverpb::LeaseTimeToLiveResponse>(
       "ID: 77 TTL: 29 grantedTTL: 30 keys: 'a' keys: 'b'");
   const std::string text = "lease 000000000000004d granted with TTL(30s), remaining(29s)";
@@ -203,10 +204,13 @@ TEST_F(PrinterTest, Health) {
             "\n");
 }
 
-TEST_F(PrinterTest, CompactAndMoveLeader) {
-  EXPECT_EQ(simple_->Compact({}, 3), "compacted revision 3\n");
-  EXPECT_EQ(simple_->MoveLeader({}, 0x8e9e05c52164694d, 1),
-            "Leadership transferred from 8e9e05c52164694d to 1\n");
+TEST_F(PrinterTest, JsonLeavesOutWhatOnlyMembersNeed) {
+  const auto list = Parse<etcdserverpb::MemberListResponse>(
+      "members { ID: 1 feature_level: 12 clock_note: 'c' history: 'h' backup_policy: 'b' "
+      "supported_level: 12 finalized_level: 11 site: 'east' is_standby: true leader_priority: 2 }");
+  EXPECT_EQ(json_->MemberList(list),
+            R"({"members":[{"ID":1,"site":"east","is_standby":true,"leader_priority":2}]})"
+            "\n");
 }
 
 TEST_F(PrinterTest, MemberChanges) {
@@ -227,16 +231,11 @@ TEST_F(PrinterTest, MemberChanges) {
 
   const std::string changed_json = "{" + kHeaderJson + "," + members_json + "}\n";
   const auto removed = Parse<etcdserverpb::MemberRemoveResponse>(kHeader + members);
-  EXPECT_EQ(simple_->MemberRemove(removed, 0xa2),
-            "Member a2 removed from cluster cdf818194e3a8c32\n");
-  EXPECT_EQ(json_->MemberRemove(removed, 0xa2), changed_json);
+  EXPECT_EQ(json_->Done(removed, "done"), changed_json);
   const auto promoted = Parse<etcdserverpb::MemberPromoteResponse>(kHeader + members);
-  EXPECT_EQ(simple_->MemberPromote(promoted, 0xa2),
-            "Member a2 promoted in cluster cdf818194e3a8c32\n");
-  EXPECT_EQ(json_->MemberPromote(promoted, 0xa2), changed_json);
+  EXPECT_EQ(json_->Done(promoted, "done"), changed_json);
   const auto updated = Parse<etcdserverpb::MemberUpdateResponse>(kHeader + members);
-  EXPECT_EQ(table_->MemberUpdate(updated, 0xa2), "Member a2 updated in cluster cdf818194e3a8c32\n");
-  EXPECT_EQ(json_->MemberUpdate(updated, 0xa2), changed_json);
+  EXPECT_EQ(json_->Done(updated, "done"), changed_json);
 }
 
 TEST_F(PrinterTest, Alarms) {
@@ -348,8 +347,10 @@ TEST_F(PrinterTest, Users) {
       Parse<etcdserverpb::AuthUserListResponse>(kHeader + R"(users: "alice" users: "root")");
   EXPECT_EQ(simple_->UserList(users), "alice\nroot\n");
   EXPECT_EQ(json_->UserList(users), "{" + kHeaderJson + R"(,"users":["alice","root"]})" + "\n");
-  EXPECT_EQ(simple_->AuthChange(users.header(), "User alice created"), "User alice created\n");
-  EXPECT_EQ(json_->AuthChange(users.header(), "User alice created"), "{" + kHeaderJson + "}\n");
+  const auto added = Parse<etcdserverpb::AuthUserAddResponse>(kHeader);
+  EXPECT_EQ(simple_->Done(added, "User alice created"), "User alice created\n");
+  EXPECT_EQ(table_->Done(added, "User alice created"), "User alice created\n");
+  EXPECT_EQ(json_->Done(added, "User alice created"), "{" + kHeaderJson + "}\n");
 }
 
 TEST_F(PrinterTest, Roles) {

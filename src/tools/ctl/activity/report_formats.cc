@@ -16,9 +16,17 @@ namespace {
 
 using google::protobuf::FieldDescriptor;
 
-// `index` is -1 for a field that is not repeated.
+std::string SlowKeysText(const raftkvpb::SlowRequest& slow) {
+  const std::string key = KeyLabel(slow.key()) + (slow.is_key_cut() ? "..." : "");
+  if (slow.range_end().empty()) return key;
+  return key + (slow.range_end() == PrefixEnd(slow.key()) ? " (prefix)"
+                                                          : " to " + KeyLabel(slow.range_end()));
+}
+
+}  // namespace
+
 nlohmann::ordered_json FieldJson(const google::protobuf::Message& message,
-                                 const FieldDescriptor* field, int index = -1) {
+                                 const FieldDescriptor* field, int index) {
   using Reflection = google::protobuf::Reflection;
   const Reflection& reflection = *message.GetReflection();
   const auto get = [&](auto single, auto repeated) {
@@ -52,15 +60,6 @@ nlohmann::ordered_json FieldJson(const google::protobuf::Message& message,
   return MessageJson(index < 0 ? reflection.GetMessage(message, field)
                                : reflection.GetRepeatedMessage(message, field, index));
 }
-
-std::string SlowKeysText(const raftkvpb::SlowRequest& slow) {
-  const std::string key = KeyLabel(slow.key()) + (slow.is_key_cut() ? "..." : "");
-  if (slow.range_end().empty()) return key;
-  return key + (slow.range_end() == PrefixEnd(slow.key()) ? " (prefix)"
-                                                          : " to " + KeyLabel(slow.range_end()));
-}
-
-}  // namespace
 
 nlohmann::ordered_json MessageJson(const google::protobuf::Message& message) {
   const google::protobuf::Reflection& reflection = *message.GetReflection();

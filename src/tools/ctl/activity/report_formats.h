@@ -12,6 +12,10 @@ namespace raftkv::tools::ctl {
 // and readable in a second field whose name ends with _text.
 nlohmann::ordered_json MessageJson(const google::protobuf::Message& message);
 
+// Returns one value as MessageJson has it. `index` is -1 for a field that is not repeated.
+nlohmann::ordered_json FieldJson(const google::protobuf::Message& message,
+                                 const google::protobuf::FieldDescriptor* field, int index = -1);
+
 // Returns a text such as "alice@10.0.0.7:41234".
 std::string ClientText(const raftkvpb::ClientName& client);
 

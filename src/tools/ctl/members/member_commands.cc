@@ -296,7 +296,8 @@ int RunMemberRemove(Client* client, const Output& output, uint64_t id) {
   etcdserverpb::MemberRemoveResponse response;
   const CallResult result = RemoveMember(client, id, &response);
   if (const int code = ReportChange(result, "member remove", output); code != kExitOk) return code;
-  *output.out << output.printer->MemberRemove(response, id);
+  *output.out << output.printer->Done(response,
+                                      MemberChangeText(response.header(), id, "removed from"));
   return kExitOk;
 }
 
@@ -304,7 +305,8 @@ int RunMemberPromote(Client* client, const Output& output, uint64_t id) {
   etcdserverpb::MemberPromoteResponse response;
   const CallResult result = PromoteMember(client, id, &response);
   if (const int code = ReportChange(result, "member promote", output); code != kExitOk) return code;
-  *output.out << output.printer->MemberPromote(response, id);
+  *output.out << output.printer->Done(response,
+                                      MemberChangeText(response.header(), id, "promoted in"));
   *output.err << WarningAboutLoneVoter(ToVector(response.members()), id);
   return kExitOk;
 }
@@ -318,7 +320,8 @@ int RunMemberUpdate(Client* client, const Output& output, uint64_t id,
   const CallResult result =
       client->Change(Bind<Cluster>(&Cluster::Stub::MemberUpdate, request, &response));
   if (const int code = ReportChange(result, "member update", output); code != kExitOk) return code;
-  *output.out << output.printer->MemberUpdate(response, id);
+  *output.out << output.printer->Done(response,
+                                      MemberChangeText(response.header(), id, "updated in"));
   return kExitOk;
 }
 

@@ -16,7 +16,7 @@ int Change(Client* client, const Output& output, const char* command,
   Response response;
   const CallResult result = client->Write(Bind<Auth>(method, request, &response));
   if (const int code = Report(result, command, output); code != kExitOk) return code;
-  *output.out << output.printer->AuthChange(response.header(), done);
+  *output.out << output.printer->Done(response, done);
   return kExitOk;
 }
 
@@ -185,7 +185,7 @@ int RunAuthEnable(Client* client, const Output& output) {
     if (result.verdict == Verdict::kDone) result = client->Write(enable);
   }
   if (const int code = Report(result, "auth enable", output); code != kExitOk) return code;
-  *output.out << output.printer->AuthChange(response.header(), "Authentication Enabled");
+  *output.out << output.printer->Done(response, "Authentication Enabled");
   return kExitOk;
 }
 
