@@ -1,7 +1,7 @@
 # Everything but main and migrate, so that tests can reach it. The gRPC client is compiled in the same unit, which
 # saves reading gRPC's headers once more.
 raftkv_library(raftkv_ctl
-  SOURCES admin_cli.cc security/auth_cli.cc security/auth_commands.cc call.cc security/certificate_directory.cc security/certs_cli.cc child_process.cc
+  SOURCES admin_cli.cc security/auth_cli.cc call.cc security/certificate_directory.cc security/certs_cli.cc child_process.cc
           commands.cc coordination_cli.cc lease_commands.cc maintenance_commands.cc members/member_commands.cc
           printer_json.cc printer_text.cc raise_revision.cc requests.cc backup/snapshot_commands.cc subcommands.cc
           backup/backup_download.cc txn_parser.cc watch_command.cc

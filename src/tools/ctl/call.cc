@@ -8,12 +8,6 @@ namespace {
 using etcdserverpb::Cluster;
 using etcdserverpb::Maintenance;
 
-void AddUnique(std::vector<std::string>* endpoints, const std::string& endpoint) {
-  if (std::find(endpoints->begin(), endpoints->end(), endpoint) == endpoints->end()) {
-    endpoints->push_back(endpoint);
-  }
-}
-
 }  // namespace
 
 int Fail(const Output& output, const char* command, const std::string& message, int code) {
@@ -21,19 +15,28 @@ int Fail(const Output& output, const char* command, const std::string& message, 
   return code;
 }
 
-int Report(const CallResult& result, const char* command, const Output& output) {
+Status CallStatus(const CallResult& result) {
   switch (result.verdict) {
     case Verdict::kDone:
-      return kExitOk;
+      return Status::Ok();
     case Verdict::kUnknown:
-      return Fail(output, command,
-                  "outcome unknown: the write may still be applied (" + result.error + ")",
-                  kExitUnknown);
+      return {Code::kOutcomeUnknown,
+              "outcome unknown: the write may still be applied (" + result.error + ")"};
     case Verdict::kApplied:
-      return Fail(output, command, "the answer is lost (" + result.error + ")", kExitUnknown);
+      return {Code::kOutcomeUnknown, "the answer is lost (" + result.error + ")"};
     default:
-      return Fail(output, command, result.error);
+      return {Code::kUnavailable, result.error};
   }
+}
+
+int Report(const CallResult& result, const char* command, const Output& output) {
+  return Report(CallStatus(result), command, output);
+}
+
+int Report(const Status& status, const char* command, const Output& output) {
+  if (status.ok()) return kExitOk;
+  return Fail(output, command, status.message(),
+              status.code() == Code::kOutcomeUnknown ? kExitUnknown : kExitFailed);
 }
 
 CallResult AskStatus(Client* client, const std::string& endpoint,
@@ -57,7 +60,8 @@ std::vector<std::string> ChooseEndpoints(Client* client, const Output& output, b
   for (const auto& member : members.members()) {
     for (const std::string& url : member.clienturls()) {
       StatusOr<std::vector<std::string>> parsed = ParseEndpoints(url);
-      if (parsed.ok()) AddUnique(&endpoints, parsed->front());
+      if (parsed.ok() && !std::ranges::contains(endpoints, parsed->front()))
+        endpoints.push_back(parsed->front());
     }
   }
   if (endpoints.empty()) Fail(output, command, "no member advertises a client address");

@@ -12,12 +12,14 @@
 
 namespace raftkv::tools::ctl {
 
+template <typename Service, typename Request, typename Response>
+using Method = grpc::Status (Service::Stub::*)(grpc::ClientContext*, const Request&, Response*);
+
 // Returns a function that calls `method` once with `request` and writes the answer to `response`.
 // Both must outlive the function.
 template <typename Service, typename Request, typename Response>
-Client::Rpc Bind(grpc::Status (Service::Stub::*method)(grpc::ClientContext*, const Request&,
-                                                       Response*),
-                 const Request& request, Response* response) {
+Client::Rpc Bind(Method<Service, Request, Response> method, const Request& request,
+                 Response* response) {
   return [method, &request, response](const std::shared_ptr<grpc::Channel>& channel,
                                       grpc::ClientContext* context) {
     typename Service::Stub stub(channel);
@@ -27,12 +29,42 @@ Client::Rpc Bind(grpc::Status (Service::Stub::*method)(grpc::ClientContext*, con
   };
 }
 
+// Returns kOutcomeUnknown for a write that may have been applied, and kUnavailable for a call that
+// has failed.
+Status CallStatus(const CallResult& result);
+
+// Make a call with Client::Read or Client::Write, and return its response or its CallStatus.
+template <typename Service, typename Request, typename Response>
+StatusOr<Response> CallRead(Client* client, Method<Service, Request, Response> method,
+                            const Request& request) {
+  Response response;
+  RAFTKV_RETURN_IF_ERROR(CallStatus(client->Read(Bind<Service>(method, request, &response))));
+  return response;
+}
+template <typename Service, typename Request, typename Response>
+StatusOr<Response> CallWrite(Client* client, Method<Service, Request, Response> method,
+                             const Request& request) {
+  Response response;
+  RAFTKV_RETURN_IF_ERROR(CallStatus(client->Write(Bind<Service>(method, request, &response))));
+  return response;
+}
+
 // Prints "raftkvctl: COMMAND: MESSAGE" as an error, and returns `code`.
 int Fail(const Output& output, const char* command, const std::string& message,
          int code = kExitFailed);
 
 // Returns the exit code for a call's result. If the call did not succeed, prints why.
 int Report(const CallResult& result, const char* command, const Output& output);
+int Report(const Status& status, const char* command, const Output& output);
+
+// Prints what the printer's `format` makes of the response and `more`, or why there is no response.
+// Returns the exit code.
+template <typename Response, typename Format, typename... More>
+int PrintResponse(const Output& output, const char* command, const StatusOr<Response>& response,
+                  Format format, const More&... more) {
+  if (response.ok()) *output.out << (output.printer->*format)(*response, more...);
+  return Report(response.status(), command, output);
+}
 
 // Asks one endpoint for its status, once.
 CallResult AskStatus(Client* client, const std::string& endpoint,

@@ -41,19 +41,13 @@ std::optional<Leader> FindLeader(Client* client, const std::vector<std::string>&
 }  // namespace
 
 int RunPut(Client* client, const Output& output, const etcdserverpb::PutRequest& request) {
-  etcdserverpb::PutResponse response;
-  const CallResult result = client->Write(Bind<KV>(&KV::Stub::Put, request, &response));
-  if (const int code = Report(result, "put", output); code != kExitOk) return code;
-  *output.out << output.printer->Put(response);
-  return kExitOk;
+  return PrintResponse(output, "put", CallWrite<KV>(client, &KV::Stub::Put, request),
+                       &Printer::Put);
 }
 
 int RunGet(Client* client, const Output& output, const etcdserverpb::RangeRequest& request) {
-  etcdserverpb::RangeResponse response;
-  const CallResult result = client->Read(Bind<KV>(&KV::Stub::Range, request, &response));
-  if (const int code = Report(result, "get", output); code != kExitOk) return code;
-  *output.out << output.printer->Get(response, request);
-  return kExitOk;
+  return PrintResponse(output, "get", CallRead<KV>(client, &KV::Stub::Range, request),
+                       &Printer::Get, request);
 }
 
 int RunStreamedGet(Client* client, const Output& output,
@@ -74,11 +68,8 @@ int RunStreamedGet(Client* client, const Output& output,
 }
 
 int RunDel(Client* client, const Output& output, const etcdserverpb::DeleteRangeRequest& request) {
-  etcdserverpb::DeleteRangeResponse response;
-  const CallResult result = client->Write(Bind<KV>(&KV::Stub::DeleteRange, request, &response));
-  if (const int code = Report(result, "del", output); code != kExitOk) return code;
-  *output.out << output.printer->Del(response);
-  return kExitOk;
+  return PrintResponse(output, "del", CallWrite<KV>(client, &KV::Stub::DeleteRange, request),
+                       &Printer::Del);
 }
 
 int RunTxn(Client* client, const Output& output, const etcdserverpb::TxnRequest& request) {
@@ -92,12 +83,8 @@ int RunTxn(Client* client, const Output& output, const etcdserverpb::TxnRequest&
 
 int RunCompact(Client* client, const Output& output,
                const etcdserverpb::CompactionRequest& request) {
-  etcdserverpb::CompactionResponse response;
-  const CallResult result = client->Write(Bind<KV>(&KV::Stub::Compact, request, &response));
-  if (const int code = Report(result, "compact", output); code != kExitOk) return code;
-  *output.out << output.printer->Done(response,
-                                      "compacted revision " + std::to_string(request.revision()));
-  return kExitOk;
+  return PrintResponse(output, "compact", CallWrite<KV>(client, &KV::Stub::Compact, request),
+                       &Printer::Done, "compacted revision " + std::to_string(request.revision()));
 }
 
 int RunMemberList(Client* client, const Output& output) {

@@ -15,45 +15,33 @@ using etcdserverpb::Lease;
 int RunLeaseGrant(Client* client, const Output& output, int64_t ttl_s) {
   etcdserverpb::LeaseGrantRequest request;
   request.set_ttl(ttl_s);
-  etcdserverpb::LeaseGrantResponse response;
-  const CallResult result =
-      client->Write(Bind<Lease>(&Lease::Stub::LeaseGrant, request, &response));
-  if (const int code = Report(result, "lease grant", output); code != kExitOk) return code;
-  *output.out << output.printer->LeaseGrant(response);
-  return kExitOk;
+  return PrintResponse(output, "lease grant",
+                       CallWrite<Lease>(client, &Lease::Stub::LeaseGrant, request),
+                       &Printer::LeaseGrant);
 }
 
 int RunLeaseRevoke(Client* client, const Output& output, int64_t id) {
   etcdserverpb::LeaseRevokeRequest request;
   request.set_id(id);
-  etcdserverpb::LeaseRevokeResponse response;
-  const CallResult result =
-      client->Write(Bind<Lease>(&Lease::Stub::LeaseRevoke, request, &response));
-  if (const int code = Report(result, "lease revoke", output); code != kExitOk) return code;
-  *output.out << output.printer->Done(response, "lease " + LeaseIdText(id) + " revoked");
-  return kExitOk;
+  return PrintResponse(output, "lease revoke",
+                       CallWrite<Lease>(client, &Lease::Stub::LeaseRevoke, request), &Printer::Done,
+                       "lease " + LeaseIdText(id) + " revoked");
 }
 
 int RunLeaseTimeToLive(Client* client, const Output& output, int64_t id, bool keys) {
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(id);
   request.set_keys(keys);
-  etcdserverpb::LeaseTimeToLiveResponse response;
-  const CallResult result =
-      client->Read(Bind<Lease>(&Lease::Stub::LeaseTimeToLive, request, &response));
-  if (const int code = Report(result, "lease timetolive", output); code != kExitOk) return code;
-  *output.out << output.printer->LeaseTimeToLive(response, keys);
-  return kExitOk;
+  return PrintResponse(output, "lease timetolive",
+                       CallRead<Lease>(client, &Lease::Stub::LeaseTimeToLive, request),
+                       &Printer::LeaseTimeToLive, keys);
 }
 
 int RunLeaseList(Client* client, const Output& output) {
   const etcdserverpb::LeaseLeasesRequest request;
-  etcdserverpb::LeaseLeasesResponse response;
-  const CallResult result =
-      client->Read(Bind<Lease>(&Lease::Stub::LeaseLeases, request, &response));
-  if (const int code = Report(result, "lease list", output); code != kExitOk) return code;
-  *output.out << output.printer->LeaseList(response);
-  return kExitOk;
+  return PrintResponse(output, "lease list",
+                       CallRead<Lease>(client, &Lease::Stub::LeaseLeases, request),
+                       &Printer::LeaseList);
 }
 
 int RunLeaseKeepAlive(Client* client, const Output& output, int64_t id, bool once) {

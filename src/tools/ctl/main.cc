@@ -126,11 +126,10 @@ int Compact(const Context& c, const Flags& flags) {
     // holds up this one, which is the health check.
     etcdserverpb::RangeRequest request;
     request.set_key("health");
-    etcdserverpb::RangeResponse response;
-    const CallResult result =
-        c.client->Read(Bind<etcdserverpb::KV>(&etcdserverpb::KV::Stub::Range, request, &response));
-    if (const int code = Report(result, "compact", c.output); code != kExitOk) return code;
-    return run(response.header().revision());
+    const auto response =
+        CallRead<etcdserverpb::KV>(c.client, &etcdserverpb::KV::Stub::Range, request);
+    return response.ok() ? run(response->header().revision())
+                         : Report(response.status(), "compact", c.output);
   }
   int64_t revision = 0;
   if (!CLI::detail::lexical_cast(flags.compact_revision, revision)) {

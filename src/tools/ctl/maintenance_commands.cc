@@ -12,11 +12,10 @@ using etcdserverpb::AlarmRequest;
 using etcdserverpb::AlarmResponse;
 using etcdserverpb::Maintenance;
 
-int ListAlarms(Client* client, const Output& output, const char* command, AlarmResponse* response) {
+StatusOr<AlarmResponse> ListAlarms(Client* client) {
   AlarmRequest request;
   request.set_action(AlarmRequest::GET);
-  return Report(client->Read(Bind<Maintenance>(&Maintenance::Stub::Alarm, request, response)),
-                command, output);
+  return CallRead<Maintenance>(client, &Maintenance::Stub::Alarm, request);
 }
 
 // The newest revision that every endpoint has; 0 after an error, which it prints.
@@ -39,31 +38,22 @@ int64_t CommonRevision(Client* client, const Output& output,
 }  // namespace
 
 int RunAlarmList(Client* client, const Output& output) {
-  AlarmResponse response;
-  if (const int code = ListAlarms(client, output, "alarm list", &response); code != kExitOk) {
-    return code;
-  }
-  *output.out << output.printer->Alarms(response);
-  return kExitOk;
+  return PrintResponse(output, "alarm list", ListAlarms(client), &Printer::Alarms);
 }
 
 int RunAlarmDisarm(Client* client, const Output& output) {
-  AlarmResponse raised;
-  if (const int code = ListAlarms(client, output, "alarm disarm", &raised); code != kExitOk) {
-    return code;
-  }
-  AlarmResponse disarmed = raised;
+  const StatusOr<AlarmResponse> raised = ListAlarms(client);
+  if (!raised.ok()) return Report(raised.status(), "alarm disarm", output);
+  AlarmResponse disarmed = *raised;
   disarmed.clear_alarms();
-  for (const auto& alarm : raised.alarms()) {
+  for (const auto& alarm : raised->alarms()) {
     AlarmRequest request;
     request.set_action(AlarmRequest::DEACTIVATE);
     request.set_memberid(alarm.memberid());
     request.set_alarm(alarm.alarm());
-    AlarmResponse response;
-    const CallResult result =
-        client->Write(Bind<Maintenance>(&Maintenance::Stub::Alarm, request, &response));
-    if (const int code = Report(result, "alarm disarm", output); code != kExitOk) return code;
-    *disarmed.mutable_header() = response.header();
+    const auto response = CallWrite<Maintenance>(client, &Maintenance::Stub::Alarm, request);
+    if (!response.ok()) return Report(response.status(), "alarm disarm", output);
+    *disarmed.mutable_header() = response->header();
     *disarmed.add_alarms() = alarm;
   }
   *output.out << output.printer->Alarms(disarmed);

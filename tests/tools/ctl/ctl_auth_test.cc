@@ -12,7 +12,6 @@
 #include "tools/client/password.h"
 #include "tools/client/watch_client.h"
 #include "tools/ctl/fake_service.h"
-#include "tools/ctl/security/auth_commands.h"
 #include "tools/run_program.h"
 
 namespace raftkv::tools::ctl {
@@ -223,18 +222,24 @@ TEST_F(CtlAuthTest, AWatchThatMayNotBeEndsWithTheServersWords) {
 
 TEST_F(CtlAuthTest, EnableGivesRootItsRole) {
   guard_.is_on = false;
-  Client client = LoggedInClient();
-  EXPECT_EQ(RunAuthEnable(&client, output_), kExitOk) << err_.str();
-  EXPECT_EQ(out_.str(), "Authentication Enabled\n");
+  const ProgramResult result = RunProgram(RAFTKVCTL,
+                                          {"--endpoints", guard_.endpoint(), "--user", "root",
+                                           "--password", kPassword, "auth", "enable"},
+                                          testing::TempDir());
+  EXPECT_EQ(result.exit_code, kExitOk) << result.err;
+  EXPECT_EQ(result.out, "Authentication Enabled\n");
   EXPECT_THAT(guard_.root_roles, ElementsAre("root"));
 }
 
 TEST_F(CtlAuthTest, EnableWithoutRootSaysHowToMakeIt) {
   guard_.is_on = false;
   guard_.has_root = false;
-  Client client = LoggedInClient();
-  EXPECT_EQ(RunAuthEnable(&client, output_), kExitFailed);
-  EXPECT_THAT(err_.str(), HasSubstr("root user does not exist: make it with 'raftkvctl user add"));
+  const ProgramResult result = RunProgram(RAFTKVCTL,
+                                          {"--endpoints", guard_.endpoint(), "--user", "root",
+                                           "--password", kPassword, "auth", "enable"},
+                                          testing::TempDir());
+  EXPECT_EQ(result.exit_code, kExitFailed);
+  EXPECT_THAT(result.err, HasSubstr("root user does not exist: make it with 'raftkvctl user add"));
 }
 
 // The first try may have been applied, and then the right to it was taken away.

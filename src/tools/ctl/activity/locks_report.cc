@@ -31,11 +31,10 @@ LockDetails AskLockDetails(Client* client, const raftkvpb::LocksResponse& respon
   for (const int64_t lease : leases) {
     etcdserverpb::LeaseTimeToLiveRequest request;
     request.set_id(lease);
-    etcdserverpb::LeaseTimeToLiveResponse left;
-    const CallResult result = client->Read(
-        Bind<etcdserverpb::Lease>(&etcdserverpb::Lease::Stub::LeaseTimeToLive, request, &left));
-    if (result.verdict != Verdict::kDone) break;
-    details.seconds_left[lease] = std::max<int64_t>(left.ttl(), 0);
+    const auto left =
+        CallRead<etcdserverpb::Lease>(client, &etcdserverpb::Lease::Stub::LeaseTimeToLive, request);
+    if (!left.ok()) break;
+    details.seconds_left[lease] = std::max<int64_t>(left->ttl(), 0);
   }
   for (const raftkvpb::HeldLock& lock : response.locks()) {
     for (const raftkvpb::LockClaim& waiter : lock.waiters()) {

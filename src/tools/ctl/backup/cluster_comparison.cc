@@ -19,11 +19,8 @@ namespace {
 Status WaitUntilCurrent(Client* client, backup::Place* place, const std::string& name,
                         int64_t revision) {
   constexpr int64_t kSlackMs = 5000;
-  const raftkvpb::ReportRequest request;
-  raftkvpb::ReportResponse report;
-  const CallResult result =
-      client->Read(Bind<raftkvpb::Monitor>(&raftkvpb::Monitor::Stub::Report, request, &report));
-  if (result.verdict != Verdict::kDone) return {Code::kUnavailable, result.error};
+  RAFTKV_ASSIGN_OR_RETURN(
+      auto report, CallRead<raftkvpb::Monitor>(client, &raftkvpb::Monitor::Stub::Report, {}));
   const double lag_s = (*report.mutable_metrics())["raftkv_backup_lag_limit_seconds"];
   const int64_t patience_ms = kSlackMs + static_cast<int64_t>(lag_s * 1000);
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(patience_ms);

@@ -13,14 +13,8 @@ using etcdserverpb::KV;
 using etcdserverpb::RangeRequest;
 using etcdserverpb::RangeResponse;
 
-Status ToStatus(const CallResult& result) {
-  return result.verdict == Verdict::kDone ? Status::Ok() : Status(Code::kUnavailable, result.error);
-}
-
 StatusOr<RangeResponse> Range(Client* client, const RangeRequest& request) {
-  RangeResponse response;
-  RAFTKV_RETURN_IF_ERROR(ToStatus(client->Read(Bind<KV>(&KV::Stub::Range, request, &response))));
-  return response;
+  return CallRead<KV>(client, &KV::Stub::Range, request);
 }
 
 RangeRequest FirstOf(const std::string& prefix, RangeRequest::SortOrder order) {
@@ -72,7 +66,8 @@ Status Contender::Put(const std::string& value) {
   request.add_failure()->mutable_request_range()->set_key(key_);
   etcdserverpb::TxnResponse response;
   // The compare makes it safe to send again also where there are no sessions.
-  RAFTKV_RETURN_IF_ERROR(ToStatus(client_->Write(Bind<KV>(&KV::Stub::Txn, request, &response))));
+  const CallResult result = client_->Write(Bind<KV>(&KV::Stub::Txn, request, &response));
+  if (result.verdict != Verdict::kDone) return {Code::kUnavailable, result.error};
   created_ = response.succeeded() ? response.header().revision()
                                   : response.responses(0).response_range().kvs(0).create_revision();
   return Status::Ok();

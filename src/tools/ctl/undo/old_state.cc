@@ -72,11 +72,7 @@ Status CheckMayRead(Client* client, etcdserverpb::RangeRequest range) {
   range.set_limit(1);
   range.set_keys_only(true);
   range.set_skip_count(true);
-  etcdserverpb::RangeResponse response;
-  const CallResult result =
-      client->Read(Bind<etcdserverpb::KV>(&etcdserverpb::KV::Stub::Range, range, &response));
-  if (result.verdict != Verdict::kDone) return Status(Code::kUnavailable, result.error);
-  return Status::Ok();
+  return CallRead<etcdserverpb::KV>(client, &etcdserverpb::KV::Stub::Range, range).status();
 }
 
 // Returns whether the target belongs to the cluster's own series. If not, it may be in those of the

@@ -78,10 +78,9 @@ class Planner {
     if (const auto known = leases_.find(id); known != leases_.end()) return known->second;
     etcdserverpb::LeaseTimeToLiveRequest request;
     request.set_id(id);
-    etcdserverpb::LeaseTimeToLiveResponse response;
-    const CallResult result = client_->Read(
-        Bind<etcdserverpb::Lease>(&etcdserverpb::Lease::Stub::LeaseTimeToLive, request, &response));
-    if (result.verdict != Verdict::kDone) return Status(Code::kUnavailable, result.error);
+    RAFTKV_ASSIGN_OR_RETURN(const auto response,
+                            CallRead<etcdserverpb::Lease>(
+                                client_, &etcdserverpb::Lease::Stub::LeaseTimeToLive, request));
     if (leases_.size() == kRememberedMax) leases_.clear();
     return leases_[id] = response.grantedttl() > 0;
   }
