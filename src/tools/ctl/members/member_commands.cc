@@ -23,29 +23,6 @@ using std::chrono::milliseconds;
 // the leader.
 constexpr milliseconds kPromoteInterval(500);
 
-CallResult AddMember(Client* client, const NewMember& added,
-                     etcdserverpb::MemberAddResponse* response) {
-  if (!added.site.empty() || added.leader_priority != 0) {
-    raftkvpb::SiteChange change;
-    raftkvpb::SiteChange::Add* const add = change.mutable_add();
-    add->set_site(added.site);
-    for (const std::string& url : added.peer_urls) add->add_peer_urls(url);
-    add->set_is_learner(added.learner);
-    add->set_leader_priority(added.leader_priority);
-    return ChangeSites(client, change, response);
-  }
-  etcdserverpb::MemberAddRequest request;
-  for (const std::string& url : added.peer_urls) request.add_peerurls(url);
-  request.set_islearner(added.learner);
-  return client->Change(Bind<Cluster>(&Cluster::Stub::MemberAdd, request, response));
-}
-
-CallResult RemoveMember(Client* client, uint64_t id, etcdserverpb::MemberRemoveResponse* response) {
-  etcdserverpb::MemberRemoveRequest request;
-  request.set_id(id);
-  return client->Change(Bind<Cluster>(&Cluster::Stub::MemberRemove, request, response));
-}
-
 CallResult PromoteMember(Client* client, uint64_t id,
                          etcdserverpb::MemberPromoteResponse* response) {
   etcdserverpb::MemberPromoteRequest request;
@@ -56,11 +33,10 @@ CallResult PromoteMember(Client* client, uint64_t id,
 // As Report, for a change of the member list whose outcome the list shows.
 int ReportChange(const CallResult& result, const char* command, const Output& output) {
   if (result.verdict != Verdict::kUnknown) return Report(result, command, output);
-  *output.err << "raftkvctl: " << command
-              << ": outcome unknown: the member list may still change; see 'raftkvctl member "
-                 "list' ("
-              << result.error << ")\n";
-  return kExitUnknown;
+  return Fail(output, command,
+              "outcome unknown: the member list may still change; see 'raftkvctl member list' (" +
+                  result.error + ")",
+              kExitUnknown);
 }
 
 template <typename Members>
@@ -124,20 +100,15 @@ class Replacement {
   }
 
   const Member* ById(uint64_t id) const {
-    const auto it = std::find_if(members_.begin(), members_.end(),
-                                 [id](const Member& member) { return member.id() == id; });
+    const auto it = std::ranges::find(members_, id, &Member::id);
     return it == members_.end() ? nullptr : &*it;
   }
 
   // The member that is reached at one of the new one's URLs.
   const Member* ByUrl() const {
     for (const Member& member : members_) {
-      for (const std::string& url : member.peerurls()) {
-        if (std::find(added_.peer_urls.begin(), added_.peer_urls.end(), url) !=
-            added_.peer_urls.end()) {
-          return &member;
-        }
-      }
+      const auto& urls = member.peerurls();
+      if (std::ranges::find_first_of(urls, added_.peer_urls) != urls.end()) return &member;
     }
     return nullptr;
   }
@@ -274,6 +245,29 @@ StatusOr<std::vector<std::string>> ParsePeerUrls(const std::string& list) {
   }
   if (urls.empty()) return InvalidArgument("--peer-urls: give at least one URL");
   return urls;
+}
+
+CallResult AddMember(Client* client, const NewMember& added,
+                     etcdserverpb::MemberAddResponse* response) {
+  if (!added.site.empty() || added.leader_priority != 0) {
+    raftkvpb::SiteChange change;
+    raftkvpb::SiteChange::Add* const add = change.mutable_add();
+    add->set_site(added.site);
+    for (const std::string& url : added.peer_urls) add->add_peer_urls(url);
+    add->set_is_learner(added.learner);
+    add->set_leader_priority(added.leader_priority);
+    return ChangeSites(client, change, response);
+  }
+  etcdserverpb::MemberAddRequest request;
+  for (const std::string& url : added.peer_urls) request.add_peerurls(url);
+  request.set_islearner(added.learner);
+  return client->Change(Bind<Cluster>(&Cluster::Stub::MemberAdd, request, response));
+}
+
+CallResult RemoveMember(Client* client, uint64_t id, etcdserverpb::MemberRemoveResponse* response) {
+  etcdserverpb::MemberRemoveRequest request;
+  request.set_id(id);
+  return client->Change(Bind<Cluster>(&Cluster::Stub::MemberRemove, request, response));
 }
 
 int RunMemberAdd(Client* client, const Output& output, const NewMember& added) {

@@ -23,6 +23,11 @@ struct NewMember {
 // Parses a list such as "http://a:1,http://b:2" into canonical URLs, or returns kInvalidArgument.
 StatusOr<std::vector<std::string>> ParsePeerUrls(const std::string& list);
 
+// Ask for the change once, and print nothing.
+CallResult AddMember(Client* client, const NewMember& added,
+                     etcdserverpb::MemberAddResponse* response);
+CallResult RemoveMember(Client* client, uint64_t id, etcdserverpb::MemberRemoveResponse* response);
+
 int RunMemberAdd(Client* client, const Output& output, const NewMember& added);
 int RunMemberRemove(Client* client, const Output& output, uint64_t id);
 int RunMemberPromote(Client* client, const Output& output, uint64_t id);

@@ -165,27 +165,19 @@ class MemberSetter {
   }
 
   Step Add(const NewMember& member) {
-    etcdserverpb::MemberAddRequest request;
-    for (const std::string& url : member.peer_urls) request.add_peerurls(url);
     etcdserverpb::MemberAddResponse response;
-    return Change(
-        Bind<etcdserverpb::Cluster>(&etcdserverpb::Cluster::Stub::MemberAdd, request, &response),
-        "can't add " + member.name,
-        "Added " + member.name + ", which votes once it has started and caught up");
+    return Changed(AddMember(client_, member, &response), "can't add " + member.name,
+                   "Added " + member.name + ", which votes once it has started and caught up");
   }
 
   Step Remove(const etcdserverpb::Member& member) {
-    etcdserverpb::MemberRemoveRequest request;
-    request.set_id(member.id());
     etcdserverpb::MemberRemoveResponse response;
     const std::string& name = member.name().empty() ? member.peerurls(0) : member.name();
-    return Change(
-        Bind<etcdserverpb::Cluster>(&etcdserverpb::Cluster::Stub::MemberRemove, request, &response),
-        "can't remove " + name, "Removed " + name);
+    return Changed(RemoveMember(client_, member.id(), &response), "can't remove " + name,
+                   "Removed " + name);
   }
 
-  Step Change(const Client::Rpc& rpc, const std::string& failure, const std::string& success) {
-    const CallResult result = client_->Change(rpc);
+  Step Changed(const CallResult& result, const std::string& failure, const std::string& success) {
     may_have_changed_ = may_have_changed_ || result.verdict != Verdict::kFailed;
     if (result.verdict != Verdict::kDone) return Blocked(failure, result);
     *output_.err << success << "\n";
