@@ -5,10 +5,12 @@
 #include <pthread.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <sstream>
 #include <vector>
 
 #include "common/log.h"
+#include "common/stop.h"
 #include "common/text.h"
 #include "tls/pem.h"
 
@@ -88,15 +90,6 @@ const CertificateFiles* CertificateFiles::None() {
   // Never deleted, because gRPC may use it until the process ends.
   static const CertificateFiles* const none = Open({}, Side::kClient).value().release();
   return none;
-}
-
-CertificateFiles::~CertificateFiles() {
-  {
-    std::lock_guard lock(mutex_);
-    stopping_ = true;
-  }
-  stop_.notify_all();
-  if (thread_.joinable()) thread_.join();
 }
 
 std::shared_ptr<const Certificates> CertificateFiles::current() const {
@@ -199,12 +192,10 @@ StatusOr<bool> CertificateFiles::Refresh() {
 }
 
 void CertificateFiles::KeepFresh() {
-  thread_ = std::thread([this] {
+  thread_ = std::jthread([this](const std::stop_token& stop) {
     pthread_setname_np(pthread_self(), "certificates");
     std::string last_problem;
-    std::unique_lock lock(mutex_);
-    while (!stop_.wait_for(lock, kRefreshInterval, [this] { return stopping_; })) {
-      lock.unlock();
+    while (!WaitForStop(stop, kRefreshInterval)) {
       const std::shared_ptr<const Certificates> before = current();
       const StatusOr<bool> changed = Refresh();
       if (const auto now = current(); now != before) {
@@ -218,7 +209,6 @@ void CertificateFiles::KeepFresh() {
         LogWarning("a changed certificate file can't be used yet, the old one stays in force: {}",
                    last_problem);
       }
-      lock.lock();
     }
   });
 }
@@ -252,12 +242,9 @@ Status CertificateFiles::CheckNames(const X509* leaf, const std::string& server)
   const auto& hosts = config_.allowed_hostnames;
   if (names.empty() && hosts.empty()) return Status::Ok();
   const std::string common_name = CommonName(leaf);
-  for (const std::string& name : names) {
-    if (name == common_name) return Status::Ok();
-  }
-  for (const std::string& host : hosts) {
-    if (IsValidFor(leaf, host)) return Status::Ok();
-  }
+  const auto has_host = [leaf](const std::string& host) { return IsValidFor(leaf, host); };
+  if (std::ranges::contains(names, common_name) || std::ranges::any_of(hosts, has_host))
+    return Status::Ok();
   return {Code::kFailedPrecondition,
           "the certificate of '" + common_name + "' has none of the allowed names"};
 }

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <chrono>
-#include <condition_variable>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -46,7 +45,6 @@ class CertificateFiles {
   static StatusOr<std::unique_ptr<CertificateFiles>> Open(const TlsConfig& config, Side side);
   // Returns the files of a client that has none, and so trusts the system's CAs.
   static const CertificateFiles* None();
-  ~CertificateFiles();  // Stops the thread of KeepFresh.
 
   CertificateFiles(const CertificateFiles&) = delete;
   CertificateFiles& operator=(const CertificateFiles&) = delete;
@@ -91,9 +89,7 @@ class CertificateFiles {
   MemoryFile ca_file_;
   mutable std::mutex mutex_;
   std::shared_ptr<const Certificates> current_;
-  std::condition_variable stop_;
-  bool stopping_ = false;
-  std::thread thread_;
+  std::jthread thread_;  // of KeepFresh; it comes last, so that it ends first
 };
 
 }  // namespace raftkv::tls

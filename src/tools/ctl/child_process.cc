@@ -6,20 +6,18 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
-#include <condition_variable>
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <functional>
 #include <map>
-#include <mutex>
+#include <semaphore>
 #include <set>
 #include <sstream>
 #include <string_view>
 #include <thread>
-#include <utility>
 
 #include "common/stop.h"
 
@@ -42,9 +40,10 @@ std::vector<std::string> Environment(const std::vector<std::string>& variables) 
   for (char** entry = environ; *entry != nullptr; ++entry) {
     const std::string_view old = *entry;
     const std::string_view name = old.substr(0, old.find('=') + 1);
-    bool replaced = false;
-    for (const std::string& variable : variables) replaced |= variable.starts_with(name);
-    if (!replaced) out.emplace_back(old);
+    const auto replaces = [name](const std::string& variable) {
+      return variable.starts_with(name);
+    };
+    if (std::ranges::none_of(variables, replaces)) out.emplace_back(old);
   }
   return out;
 }
@@ -83,42 +82,21 @@ std::set<pid_t> Descendants(const std::set<pid_t>& others) {
   return found;
 }
 
-// Ends the descendants of this process on request, except for `others`.
-class Ender {
- public:
-  Ender(std::set<pid_t> others, const std::stop_token& stop)
-      : others_(std::move(others)),
-        thread_([this](const std::stop_token& ended) { Run(ended); }),
-        on_stop_(stop, [this] {
-          {
-            std::lock_guard lock(mutex_);
-            asked_ = true;
-          }
-          wake_.notify_all();
-        }) {}
-
- private:
-  void Run(const std::stop_token& ended) {
-    std::unique_lock lock(mutex_);
-    if (!wake_.wait(lock, ended, [this] { return asked_; })) return;
-    Signal(SIGTERM);
-    // This is repeated, because a process may start another just before it is killed.
-    for (auto pause = kPatience; !WaitForStop(ended, pause); pause = kKillEvery) {
-      Signal(SIGKILL);
-    }
+// Once `stop` is requested, ends the descendants of this process, except for `others`. Returns when
+// `ended` is requested.
+void EndDescendants(const std::stop_token& ended, const std::stop_token& stop,
+                    const std::set<pid_t>& others) {
+  std::counting_semaphore<2> either(0);
+  const std::stop_callback on_stop(stop, [&either] { either.release(); });
+  const std::stop_callback on_end(ended, [&either] { either.release(); });
+  either.acquire();
+  if (!stop.stop_requested()) return;
+  for (const pid_t pid : Descendants(others)) kill(pid, SIGTERM);
+  // This is repeated, because a process may start another just before it is killed.
+  for (auto pause = kPatience; !WaitForStop(ended, pause); pause = kKillEvery) {
+    for (const pid_t pid : Descendants(others)) kill(pid, SIGKILL);
   }
-
-  void Signal(int signal) const {
-    for (const pid_t pid : Descendants(others_)) kill(pid, signal);
-  }
-
-  const std::set<pid_t> others_;
-  std::mutex mutex_;
-  std::condition_variable_any wake_;
-  bool asked_ = false;
-  std::jthread thread_;  // ends, and is joined, with this
-  const std::stop_callback<std::function<void()>> on_stop_;
-};
+}
 
 }  // namespace
 
@@ -147,7 +125,7 @@ StatusOr<int> RunChild(const std::vector<std::string>& command,
   if (error != 0) {
     return Status(Code::kIoError, "can't run " + words[0] + ": " + std::strerror(error));
   }
-  const Ender ender(others, stop);
+  const std::jthread ender(EndDescendants, stop, others);
   int status = 0;
   for (bool runs = true; runs || (stop.stop_requested() && !Descendants(others).empty());) {
     int its_status = 0;
