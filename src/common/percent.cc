@@ -1,18 +1,11 @@
 #include "common/percent.h"
 
+#include <absl/strings/ascii.h>
 #include <fmt/core.h>
 
 #include "common/formats/hex.h"
 
 namespace raftkv {
-namespace {
-
-bool IsUnreserved(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' ||
-         c == '.' || c == '_' || c == '~';
-}
-
-}  // namespace
 
 std::optional<std::string> PercentDecode(std::string_view encoded) {
   std::string bytes;
@@ -33,7 +26,7 @@ std::optional<std::string> PercentDecode(std::string_view encoded) {
 std::string PercentEncode(std::string_view bytes) {
   std::string encoded;
   for (const char c : bytes) {
-    if (IsUnreserved(c)) {
+    if (absl::ascii_isalnum(c) || std::string_view("-._~").contains(c)) {
       encoded.push_back(c);
     } else {
       encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));

@@ -4,9 +4,10 @@
 #include <absl/strings/str_split.h>
 
 #include <algorithm>
-#include <charconv>
+#include <optional>
 #include <string_view>
 
+#include "common/formats/integer.h"
 #include "common/utf8.h"
 
 namespace raftkv {
@@ -91,10 +92,9 @@ StatusOr<Url> ParseListenUrl(const std::string& text) {
             : has_colon) {
     return bad("an IPv6 address is written in brackets, and nothing else has a colon");
   }
-  const char* first = rest.data() + colon + 1;
-  const char* last = rest.data() + rest.size();
-  const auto [end, error] = std::from_chars(first, last, url.port);
-  if (error != std::errc() || end != last) return bad(kNoPort);
+  const std::optional<uint16_t> port = ParseInteger<uint16_t>(rest.substr(colon + 1));
+  if (!port) return bad(kNoPort);
+  url.port = *port;
   return url;
 }
 

@@ -1,5 +1,7 @@
 #include "tls/issue.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_split.h>
 #include <arpa/inet.h>
 #include <openssl/bn.h>
 #include <openssl/ec.h>
@@ -80,20 +82,12 @@ bool IsDnsName(std::string name) {
   // A name that ends in a number is a mistyped address (RFC 3696, section 2).
   const std::string last = name.substr(name.rfind('.') + 1);
   if (last.find_first_not_of("0123456789") == std::string::npos) return false;
-  for (size_t start = 0; start <= name.size();) {
-    const size_t end = std::min(name.find('.', start), name.size());
-    const std::string label = name.substr(start, end - start);
-    start = end + 1;
-    if (label.empty() || label.size() > 63 || label.front() == '-' || label.back() == '-') {
-      return false;
-    }
-    const bool plain = std::all_of(label.begin(), label.end(), [](char c) {
-      return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-             c == '-' || c == '_';
-    });
-    if (!plain) return false;
-  }
-  return true;
+  const std::vector<std::string> labels = absl::StrSplit(name, '.');
+  const auto is_plain = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; };
+  return std::ranges::all_of(labels, [&](const std::string& label) {
+    return !label.empty() && label.size() <= 63 && label.front() != '-' && label.back() != '-' &&
+           std::ranges::all_of(label, is_plain);
+  });
 }
 
 NamePtr ToGeneralName(const std::string& host) {
@@ -200,11 +194,7 @@ StatusOr<std::string> SignItself(EVP_PKEY* key, const std::string& name,
 std::optional<std::string> ParseHost(const std::string& text) {
   if (std::string address = ParseAddress(text); !address.empty()) return address;
   if (!IsDnsName(text)) return std::nullopt;
-  std::string name = text;
-  for (char& c : name) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return name;
+  return absl::AsciiStrToLower(text);
 }
 
 StatusOr<PemPair> MakeSelfSigned(const std::vector<std::string>& hosts,

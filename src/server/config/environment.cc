@@ -1,5 +1,8 @@
 #include "server/config/environment.h"
 
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string_view>
@@ -13,11 +16,8 @@ constexpr std::string_view kPrefix = "ETCD_";
 constexpr std::string_view kConfigFile = "config-file";
 
 std::string FlagOf(std::string_view variable) {
-  std::string flag(variable.substr(kPrefix.size()));
-  for (char& c : flag) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    if (c == '_') c = '-';
-  }
+  std::string flag = absl::AsciiStrToLower(std::string(variable.substr(kPrefix.size())));
+  std::ranges::replace(flag, '_', '-');
   return flag;
 }
 

@@ -2,10 +2,10 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
 #include <utility>
 
+#include "common/formats/integer.h"
 #include "common/formats/quantities.h"
 #include "common/text.h"
 #include "server/config/auth_flags.h"
@@ -200,10 +200,8 @@ StatusOr<uint64_t> ReadDurationMs(const std::string& name, std::string text) {
 
 Status ResolveUpkeep(const RawOptions& raw, ServerOptions* o, std::vector<std::string>* warnings) {
   const std::string& retention = raw.compaction_retention;
-  uint64_t number = 0;
-  const char* const text_end = retention.data() + retention.size();
-  const auto [end, error] = std::from_chars(retention.data(), text_end, number);
-  const bool is_number = error == std::errc() && end == text_end && number <= (1u << 31);
+  const uint64_t number = ParseInteger<uint64_t>(retention).value_or(UINT64_MAX);
+  const bool is_number = number <= (1u << 31);
   if (raw.compaction_mode == "revision") {
     // etcd takes the nanoseconds for revisions, and so keeps everything.
     if (!is_number && ParseDuration(retention)) {

@@ -1,7 +1,6 @@
 #include "tools/client/client.h"
 
 #include <algorithm>
-#include <charconv>
 #include <random>
 #include <string_view>
 #include <thread>
@@ -11,6 +10,7 @@
 #include <grpcpp/support/channel_arguments.h>
 
 #include "common/errors/wire_texts.h"
+#include "common/formats/integer.h"
 #include "common/url.h"
 #include "rpc.grpc.pb.h"
 #include "tls/credentials.h"
@@ -33,12 +33,8 @@ class RealClock : public Clock {
 
 constexpr std::string_view kHttps = "https://";
 
-// Returns the default for clients without certificates. It exists until the process ends, because
-// gRPC may use it a moment longer than the last client lives.
-const std::shared_ptr<const tls::CertificateFiles>& NoCertificates() {
-  static const auto* const none = new std::shared_ptr<const tls::CertificateFiles>(
-      tls::CertificateFiles::Open({}, tls::CertificateFiles::Side::kClient).value());
-  return *none;
+const tls::CertificateFiles* CertificatesOf(const ClientOptions& options) {
+  return options.certificates ? options.certificates.get() : tls::CertificateFiles::None();
 }
 
 std::string Describe(const grpc::Status& status) {
@@ -59,14 +55,9 @@ bool IsUnixEndpoint(const std::string& endpoint) {
 
 Status CheckEndpoint(const std::string& endpoint, const std::string& as_given) {
   const size_t colon = endpoint.rfind(':');
-  int port = 0;
-  if (colon != std::string::npos && colon > 0) {
-    const char* first = endpoint.data() + colon + 1;
-    const char* last = endpoint.data() + endpoint.size();
-    const auto [end, error] = std::from_chars(first, last, port);
-    if (error != std::errc() || end != last) port = 0;
-  }
-  if (port < 1 || port > 65535 || endpoint.find('/') != std::string::npos) {
+  const bool has_port = colon != std::string::npos && colon > 0 &&
+                        ParseInteger<uint16_t>(endpoint.substr(colon + 1)) > 0;
+  if (!has_port || endpoint.find('/') != std::string::npos) {
     return InvalidArgument("endpoint '" + as_given + "' is not host:port");
   }
   return Status::Ok();
@@ -107,12 +98,7 @@ std::string NewClientId() {
   return Hex(bytes);
 }
 
-Client::Client(ClientOptions options, Clock* clock)
-    : options_([&] {
-        if (options.certificates == nullptr) options.certificates = NoCertificates();
-        return std::move(options);
-      }()),
-      clock_(clock) {}
+Client::Client(ClientOptions options, Clock* clock) : options_(std::move(options)), clock_(clock) {}
 
 CallResult Client::Write(const Rpc& rpc) {
   ++sequence_;
@@ -255,7 +241,7 @@ bool Client::NeedsNewLogin(const grpc::Status& status) const {
 
 std::shared_ptr<grpc::Channel> Client::NewChannel(const std::string& endpoint) {
   const bool is_tls = endpoint.starts_with(kHttps) || endpoint.starts_with("unixs://");
-  if (is_tls && tls_ == nullptr) tls_ = tls::MakeChannelCredentials(options_.certificates.get());
+  if (is_tls && tls_ == nullptr) tls_ = tls::MakeChannelCredentials(CertificatesOf(options_));
   grpc::ChannelArguments arguments;
   // Every retry is this client's decision (RetryPolicy).
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
@@ -278,7 +264,7 @@ std::shared_ptr<grpc::Channel> Client::NewChannel(const std::string& endpoint) {
 std::string Client::Explain(const std::string& endpoint) const {
   if (!options_.explain_problems) return "";
   const std::string problem = FindConnectionProblem(
-      endpoint, *options_.certificates, options_.dial_timeout, options_.tls_flag_prefix);
+      endpoint, *CertificatesOf(options_), options_.dial_timeout, options_.tls_flag_prefix);
   return problem.empty() ? "" : ": " + problem;
 }
 

@@ -1,11 +1,11 @@
 #include "tools/ctl/requests.h"
 
-#include <algorithm>
-#include <cctype>
-#include <charconv>
+#include <absl/strings/ascii.h>
+
 #include <utility>
 
 #include "common/cli/cli11.h"
+#include "common/formats/integer.h"
 #include "common/formats/moment.h"
 #include "tools/support/text.h"
 
@@ -13,12 +13,6 @@ namespace raftkv::tools::ctl {
 namespace {
 
 using etcdserverpb::RangeRequest;
-
-std::string Upper(std::string word) {
-  std::transform(word.begin(), word.end(), word.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
-  return word;
-}
 
 void AddRangeFlags(CLI::App* app, KeyFlags* flags, const std::string& verb) {
   app->add_flag("--prefix", flags->prefix, verb + " every key that starts with KEY");
@@ -58,12 +52,7 @@ StatusOr<KeyRange> ToKeyRange(const KeyFlags& flags, WordEncoding encoding) {
 }
 
 Status SetSort(const GetFlags& flags, RangeRequest* request) {
-  static const std::pair<const char*, RangeRequest::SortTarget> kTargets[] = {
-      {"KEY", RangeRequest::KEY},       {"VERSION", RangeRequest::VERSION},
-      {"CREATE", RangeRequest::CREATE}, {"MODIFY", RangeRequest::MOD},
-      {"MOD", RangeRequest::MOD},       {"VALUE", RangeRequest::VALUE},
-  };
-  const std::string order = Upper(flags.order);
+  const std::string order = absl::AsciiStrToUpper(flags.order);
   if (order == "ASCEND") {
     request->set_sort_order(RangeRequest::ASCEND);
   } else if (order == "DESCEND") {
@@ -72,13 +61,13 @@ Status SetSort(const GetFlags& flags, RangeRequest* request) {
     return InvalidArgument("unknown sort order '" + flags.order + "' (ASCEND or DESCEND)");
   }
   if (flags.sort_by.empty()) return Status::Ok();
-  const auto* target = std::find_if(std::begin(kTargets), std::end(kTargets),
-                                    [&](const auto& t) { return Upper(flags.sort_by) == t.first; });
-  if (target == std::end(kTargets)) {
+  const std::string name = absl::AsciiStrToUpper(flags.sort_by);
+  RangeRequest::SortTarget target = RangeRequest::MOD;
+  if (name != "MODIFY" && !RangeRequest::SortTarget_Parse(name, &target)) {
     return InvalidArgument("unknown sort target '" + flags.sort_by +
                            "' (CREATE, KEY, MODIFY, VALUE or VERSION)");
   }
-  request->set_sort_target(target->second);
+  request->set_sort_target(target);
   // Without an order the target would have no effect.
   if (order.empty()) request->set_sort_order(RangeRequest::ASCEND);
   return Status::Ok();
@@ -223,15 +212,8 @@ void AddPermissionKeys(CLI::App* app, KeyFlags* flags) { AddKeyArguments(app, fl
 
 StatusOr<authpb::Permission> ToPermission(const std::string& type, const KeyFlags& keys,
                                           WordEncoding encoding) {
-  static const std::pair<const char*, authpb::Permission::Type> kTypes[] = {
-      {"", authpb::Permission::READ},
-      {"READ", authpb::Permission::READ},
-      {"WRITE", authpb::Permission::WRITE},
-      {"READWRITE", authpb::Permission::READWRITE},
-  };
-  const auto* found = std::find_if(std::begin(kTypes), std::end(kTypes),
-                                   [&](const auto& t) { return Upper(type) == t.first; });
-  if (found == std::end(kTypes)) {
+  authpb::Permission::Type known = authpb::Permission::READ;
+  if (!type.empty() && !authpb::Permission::Type_Parse(absl::AsciiStrToUpper(type), &known)) {
     return InvalidArgument("unknown permission '" + type + "' (read, write or readwrite)");
   }
   RAFTKV_ASSIGN_OR_RETURN(KeyRange range, ToKeyRange(keys, encoding));
@@ -239,36 +221,29 @@ StatusOr<authpb::Permission> ToPermission(const std::string& type, const KeyFlag
     return InvalidArgument("the key is empty; --prefix with an empty key means all keys");
   }
   authpb::Permission permission;
-  permission.set_permtype(found->second);
+  permission.set_permtype(known);
   permission.set_key(std::move(range.key));
   permission.set_range_end(std::move(range.range_end));
   return permission;
 }
 
 StatusOr<uint64_t> ParseMemberId(const std::string& text) {
-  uint64_t id = 0;
-  const char* last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, id, 16);
-  if (error != std::errc() || end != last || id == 0) {
+  const uint64_t id = ParseInteger<uint64_t>(text, 16).value_or(0);
+  if (id == 0) {
     return InvalidArgument("'" + text + "' is not a member id (see raftkvctl member list)");
   }
   return id;
 }
 
 StatusOr<int64_t> ParseLeaseId(const std::string& text) {
-  int64_t id = 0;
-  const char* last = text.data() + text.size();
-  if (const auto [end, error] = std::from_chars(text.data(), last, id, 16);
-      error != std::errc() || end != last) {
-    std::string advice = "a hexadecimal number";
-    // Decimal ids are not taken, because a shorter one would silently be read as hexadecimal.
-    if (const auto decimal = std::from_chars(text.data(), last, id);
-        decimal.ec == std::errc() && decimal.ptr == last && id > 0) {
-      advice += "; if this one is decimal, as in JSON, write " + IdText(static_cast<uint64_t>(id));
-    }
-    return InvalidArgument("bad lease id '" + text + "' (" + advice + ")");
+  if (const std::optional<int64_t> id = ParseInteger<int64_t>(text, 16)) return *id;
+  std::string advice = "a hexadecimal number";
+  // Decimal ids are not taken, because a shorter one would silently be read as hexadecimal.
+  if (const int64_t decimal = ParseInteger<int64_t>(text).value_or(0); decimal > 0) {
+    advice +=
+        "; if this one is decimal, as in JSON, write " + IdText(static_cast<uint64_t>(decimal));
   }
-  return id;
+  return InvalidArgument("bad lease id '" + text + "' (" + advice + ")");
 }
 
 }  // namespace raftkv::tools::ctl

@@ -3,13 +3,13 @@
 #include <openssl/asn1.h>
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <utility>
 
 #include <CLI/CLI.hpp>
 
 #include "common/cli/parse.h"
+#include "common/formats/integer.h"
 #include "common/formats/saved_text.h"
 
 namespace raftkv::tools::ctl {
@@ -28,9 +28,7 @@ void SkipSpace(std::string_view* in) {
 // A number of exactly `digits` digits off the front of `in`.
 std::optional<uint32_t> TakeNumber(std::string_view* in, size_t digits, int base) {
   if (in->size() < digits) return std::nullopt;
-  uint32_t value = 0;
-  const auto [end, error] = std::from_chars(in->data(), in->data() + digits, value, base);
-  if (error != std::errc() || end != in->data() + digits) return std::nullopt;
+  const std::optional<uint32_t> value = ParseInteger<uint32_t>(in->substr(0, digits), base);
   in->remove_prefix(digits);
   return value;
 }
@@ -113,13 +111,8 @@ StatusOr<std::string> TakeWord(std::string_view* in, std::string_view stops) {
 }
 
 StatusOr<int64_t> ParseNumber(const std::string& word, int base) {
-  int64_t value = 0;
-  const char* last = word.data() + word.size();
-  const auto [end, error] = std::from_chars(word.data(), last, value, base);
-  if (error != std::errc() || end != last || word.empty()) {
-    return InvalidArgument("'" + word + "' is not a number");
-  }
-  return value;
+  if (const std::optional<int64_t> value = ParseInteger<int64_t>(word, base)) return *value;
+  return InvalidArgument("'" + word + "' is not a number");
 }
 
 Status SetTarget(std::string_view target, const std::string& word, WordEncoding encoding,

@@ -1,8 +1,9 @@
 #include "tools/support/text.h"
 
+#include <fmt/core.h>
+
 #include <chrono>
 #include <cmath>
-#include <cstdio>
 #include <iterator>
 
 #include "common/formats/quantities.h"
@@ -42,11 +43,7 @@ std::string EscapeText(std::string_view bytes) {
 
 std::string QuoteText(std::string_view bytes) { return '"' + EscapeText(bytes) + '"'; }
 
-std::string IdText(uint64_t id) {
-  char text[24];
-  std::snprintf(text, sizeof(text), "%llx", static_cast<unsigned long long>(id));
-  return text;
-}
+std::string IdText(uint64_t id) { return fmt::format("{:x}", id); }
 
 std::string HumanBytes(uint64_t bytes) {
   static constexpr const char* kUnits[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
@@ -55,9 +52,7 @@ std::string HumanBytes(uint64_t bytes) {
   size_t unit = 0;
   for (; scaled >= 1000 && unit + 1 < std::size(kUnits); ++unit) scaled /= 1000;
   scaled = std::floor(scaled * 10 + 0.5) / 10;
-  char text[32];
-  std::snprintf(text, sizeof(text), scaled < 10 ? "%.1f %s" : "%.0f %s", scaled, kUnits[unit]);
-  return text;
+  return fmt::format("{:.{}f} {}", scaled, scaled < 10 ? 1 : 0, kUnits[unit]);
 }
 
 std::optional<uint64_t> ParseDurationMs(const std::string& text) {

@@ -1,9 +1,12 @@
 // Implements `raftkvctl certs`, which creates, renews and revokes the certificates of a cluster.
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -31,10 +34,8 @@ std::string Day(system_clock::time_point time) {
 // Checks the name of a member or client, which becomes a file name and the certificate's common
 // name.
 Status CheckHolderName(const std::string& name) {
-  const bool plain = std::all_of(name.begin(), name.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
-           c == '_' || c == '-' || c == '@';
-  });
+  const bool plain = std::ranges::all_of(
+      name, [](char c) { return absl::ascii_isalnum(c) || std::string_view("._-@").contains(c); });
   if (name.empty() || name.size() > 64 || !plain || name.front() == '.' || name.front() == '-') {
     return InvalidArgument("the name '" + name +
                            "' can't be used: take letters, digits, '.', '_', '-' and '@', at most "
@@ -71,9 +72,7 @@ StatusOr<CertificateRequest> ParseMember(const std::string& text) {
       return InvalidArgument("--member: '" + host + "' is no host name and no IP address; write " +
                              "only that, without http:// and port");
     }
-    if (std::find(request.hosts.begin(), request.hosts.end(), *parsed) == request.hosts.end()) {
-      request.hosts.push_back(*parsed);
-    }
+    if (!std::ranges::contains(request.hosts, *parsed)) request.hosts.push_back(*parsed);
   }
   return request;
 }
