@@ -5,7 +5,7 @@
 #include <functional>
 
 #include "common/status.h"
-#include "etcd/version_sorter.h"
+#include "etcd/record_sorter.h"
 #include "store/engine/engine.h"
 #include "store/snapshot/snapshot_file.h"
 

@@ -12,10 +12,6 @@
 namespace raftkv::etcd {
 namespace {
 
-// A large value is read when its turn comes, and until then only its size follows the form. Blob
-// files are roughly in the order of revisions anyway.
-enum Form : char { kWholeForm, kDeletionForm, kLargeForm };
-
 uint64_t HashOfChange(store::Revision revision, std::string_view key) {
   return ExtendCrc32c(static_cast<uint32_t>(revision.main) * 1021 + revision.sub, key);
 }
@@ -23,7 +19,9 @@ uint64_t HashOfChange(store::Revision revision, std::string_view key) {
 }  // namespace
 
 HistoryExport::HistoryExport(store::Engine* checkpoint, const SortRoom& room)
-    : db_(checkpoint->db()), kv_(checkpoint->kv()), sorter_(std::in_place, db_->GetName(), room) {
+    : db_(checkpoint->db()),
+      kv_(checkpoint->kv()),
+      sorter_(std::in_place, db_->GetName() + "/sorted", room) {
   rocksdb::ReadOptions options;
   options.total_order_seek = true;
   options.fill_cache = false;
@@ -35,7 +33,7 @@ Status HistoryExport::AddVersion(std::string_view key, std::string_view record) 
   store::Revision revision;
   RAFTKV_RETURN_IF_ERROR(MakeItem(key, record, &revision));
   unmatched_ += HashOfChange(revision, version_.key());
-  if (!sorter_->Add(revision, item_)) sorter_.reset();
+  if (!sorter_->Add(bolt_key_, item_).ok()) sorter_.reset();
   return Status::Ok();
 }
 
@@ -48,6 +46,9 @@ Status HistoryExport::AddChange(std::string_view key, std::string_view record) {
   return Status::Ok();
 }
 
+// An item is a varint, and then a KeyValue. The varint is 0, or the size of a large value, which the
+// sub-revision then follows. Such a value is read when its turn comes. Blob files are roughly in the
+// order of revisions anyway.
 Status HistoryExport::MakeItem(std::string_view data_key, std::string_view record,
                                store::Revision* revision) {
   store::DataRecord data;
@@ -59,10 +60,14 @@ Status HistoryExport::MakeItem(std::string_view data_key, std::string_view recor
   version_.set_version(data.version);
   version_.set_lease(data.lease);
   version_.mutable_value()->assign(data.value);
-  item_.assign(1, data.tombstone ? kDeletionForm : kWholeForm);
-  if (apart_bytes >= store::kLargeValueBytes || (apart_bytes != 0 && !sorter_)) {
-    item_.front() = kLargeForm;
-    AppendVarint(&item_, apart_bytes);
+  bolt_key_.clear();
+  AppendRevision(&bolt_key_, revision->main, revision->sub);
+  if (data.tombstone) bolt_key_.push_back(kDeletionMark);
+  const bool is_large = apart_bytes >= store::kLargeValueBytes || (apart_bytes != 0 && !sorter_);
+  item_.clear();
+  AppendVarint(&item_, is_large ? apart_bytes : 0);
+  if (is_large) {
+    AppendVarint(&item_, revision->sub);
     is_at_last_value_ = false;
   } else if (apart_bytes != 0) {
     RAFTKV_RETURN_IF_ERROR(LoadValue(data_key, apart_bytes, /*may_be_next=*/true));
@@ -93,8 +98,8 @@ Status HistoryExport::Get(const std::string& key, std::string* record) const {
 Status HistoryExport::Write(bool reads_values, BoltWriter* out) {
   if (sorter_ && unmatched_ != 0)
     sorter_.reset();  // the other way names the record that is missing
-  const auto write = [&](store::Revision revision, std::string_view item) {
-    return WriteItem(revision, item, reads_values, out);
+  const auto write = [&](std::string_view bolt_key, std::string_view item) {
+    return WriteItem(bolt_key, item, reads_values, out);
   };
   RAFTKV_RETURN_IF_ERROR(sorter_ ? sorter_->ForEach(write) : WriteByIndex(reads_values, out));
   return out->EndBucket(kKeyBucket);
@@ -112,32 +117,29 @@ Status HistoryExport::WriteByIndex(bool reads_values, BoltWriter* out) {
     const std::string data_key = store::DataKey(change.user_key, revision);
     RAFTKV_RETURN_IF_ERROR(Get(data_key, &record));
     RAFTKV_RETURN_IF_ERROR(MakeItem(data_key, record, &revision));
-    RAFTKV_RETURN_IF_ERROR(WriteItem(revision, item_, reads_values, out));
+    RAFTKV_RETURN_IF_ERROR(WriteItem(bolt_key_, item_, reads_values, out));
   }
   return store::FromRocksDb(it->status(), "reading a snapshot");
 }
 
-Status HistoryExport::WriteItem(store::Revision revision, std::string_view item, bool reads_values,
+Status HistoryExport::WriteItem(std::string_view bolt_key, std::string_view item, bool reads_values,
                                 BoltWriter* out) {
-  const char form = item.front();
-  item.remove_prefix(1);
-  bolt_key_.clear();
-  AppendRevision(&bolt_key_, revision.main, revision.sub);
-  if (form == kDeletionForm) bolt_key_.push_back(kDeletionMark);
-  if (form != kLargeForm) return out->Add(bolt_key_, item);
   uint64_t bytes = 0;
-  if (!ConsumeVarint(&item, &bytes) ||
+  uint64_t sub = 0;
+  if (ConsumeVarint(&item, &bytes) && bytes == 0) return out->Add(bolt_key, item);
+  if (!ConsumeVarint(&item, &sub) ||
       !version_.ParseFromArray(item.data(), static_cast<int>(item.size()))) {
     return {Code::kInternal, "a sorted version is malformed"};
   }
   if (reads_values) {
+    const store::Revision revision{version_.mod_revision(), static_cast<uint32_t>(sub)};
     RAFTKV_RETURN_IF_ERROR(
         LoadValue(store::DataKey(version_.key(), revision), bytes, /*may_be_next=*/false));
   } else {
     version_.mutable_value()->resize(bytes);
   }
   (void)version_.SerializeToString(&bytes_);
-  return out->Add(bolt_key_, bytes_);
+  return out->Add(bolt_key, bytes_);
 }
 
 }  // namespace raftkv::etcd

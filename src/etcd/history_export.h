@@ -9,9 +9,10 @@
 
 #include "common/status.h"
 #include "etcd/bolt_writer.h"
-#include "etcd/version_sorter.h"
+#include "etcd/record_sorter.h"
 #include "kv.pb.h"
 #include "store/engine/engine.h"
+#include "store/records/mvcc.h"
 
 namespace raftkv::etcd {
 
@@ -29,9 +30,9 @@ class HistoryExport {
   Status Write(bool reads_values, BoltWriter* out);
 
  private:
-  // Sets `item_`: a Form, and then a KeyValue.
+  // Sets `bolt_key_`, and `item_` to what WriteItem needs for the version.
   Status MakeItem(std::string_view data_key, std::string_view record, store::Revision* revision);
-  Status WriteItem(store::Revision revision, std::string_view item, bool reads_values,
+  Status WriteItem(std::string_view bolt_key, std::string_view item, bool reads_values,
                    BoltWriter* out);
   Status WriteByIndex(bool reads_values, BoltWriter* out);
   Status LoadValue(std::string_view data_key, size_t bytes, bool may_be_next);
@@ -40,9 +41,9 @@ class HistoryExport {
   rocksdb::DB* const db_;
   const store::FamilyHandle kv_;
   std::unique_ptr<rocksdb::Iterator> values_;
-  bool is_at_last_value_ = false;        // `values_` is at the value of the last stub
-  std::optional<VersionSorter> sorter_;  // empty if it has given up
-  uint64_t unmatched_ = 0;               // hashes of versions minus those of changes
+  bool is_at_last_value_ = false;       // `values_` is at the value of the last stub
+  std::optional<RecordSorter> sorter_;  // empty if it has given up
+  uint64_t unmatched_ = 0;              // hashes of versions minus those of changes
   // Scratch.
   mvccpb::KeyValue version_;
   std::string item_;

@@ -1,6 +1,9 @@
 #include "etcd/record_sorter.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <bit>
 
 #include "common/coding.h"
 #include "common/crc32c.h"
@@ -14,32 +17,50 @@ RecordSorter::~RecordSorter() {
 }
 
 Status RecordSorter::Add(std::string_view key, std::string_view value) {
-  held_.push_back({static_cast<uint32_t>(bytes_.size()), static_cast<uint32_t>(key.size()),
-                   static_cast<uint32_t>(value.size())});
-  bytes_.append(key).append(value);
+  // Sorting needs room for a second list.
+  const size_t needed = bytes_.size() + key.size() + value.size() + 2 * held_.size() * sizeof(Held);
+  if (needed > room_.memory_bytes) RAFTKV_RETURN_IF_ERROR(Spill());
+  if (bytes_.empty()) bytes_.reserve(room_.memory_bytes);
+  uint64_t head = 0;
+  key.copy(reinterpret_cast<char*>(&head), sizeof(head));
+  held_.push_back({InByteOrder<std::endian::big>(head), static_cast<uint32_t>(bytes_.size()),
+                   static_cast<uint32_t>(key.size())});
+  bytes_.append(key);
+  AppendLengthPrefixed(&bytes_, value);
   is_sorted_ = false;
-  return bytes_.size() + held_.size() * sizeof(Held) < memory_bytes_ ? Status::Ok() : Spill();
+  return Status::Ok();
+}
+
+std::string_view RecordSorter::KeyOf(const Held& held) const {
+  return {bytes_.data() + held.offset, held.key_bytes};
 }
 
 RecordSorter::Record RecordSorter::RecordOf(const Held& held) const {
-  const char* const key = bytes_.data() + held.offset;
-  return {{key, held.key_bytes}, {key + held.key_bytes, held.value_bytes}};
+  // The next ones lie anywhere, and waiting for each would take most of the time.
+  constexpr ptrdiff_t kAhead = 8;
+  if (&held_.back() - &held >= kAhead) __builtin_prefetch(bytes_.data() + (&held)[kAhead].offset);
+  Record record{KeyOf(held), {}};
+  std::string_view rest = std::string_view(bytes_).substr(held.offset + held.key_bytes);
+  ConsumeLengthPrefixed(&rest, &record.value);
+  return record;
 }
 
 // A merge sort profits from records that come partly in order, as they often do.
 void RecordSorter::SortHeld() {
   if (std::exchange(is_sorted_, true)) return;
   std::stable_sort(held_.begin(), held_.end(), [this](const Held& a, const Held& b) {
-    return RecordOf(a).key < RecordOf(b).key;
+    return a.head != b.head ? a.head < b.head : KeyOf(a) < KeyOf(b);
   });
 }
 
 Status RecordSorter::Spill() {
   constexpr size_t kBlockBytes = 32 << 10;
+  if (!room_.has_disk_for || !room_.has_disk_for(room_.memory_bytes))
+    return {Code::kResourceExhausted, "there is no room for sorting in " + path_};
   std::vector<Block>& run = runs_.emplace_back();
   if (runs_.size() == 1) {
     RAFTKV_RETURN_IF_ERROR(store::MakeDirectories(path_));
-    RAFTKV_RETURN_IF_ERROR(file_.Create(path_ + "/runs"));
+    RAFTKV_RETURN_IF_ERROR(file_.CreateUnnamed(path_));
   }
   SortHeld();
   std::string block;
@@ -50,7 +71,8 @@ Status RecordSorter::Spill() {
     if (block.size() < kBlockBytes && &held != &held_.back()) continue;
     run.push_back({file_bytes_, static_cast<uint32_t>(block.size()), Crc32c(block),
                    record.key.empty() ? '\0' : record.key.front()});
-    RAFTKV_RETURN_IF_ERROR(file_.Write(block));
+    if (!(room_.uses_page_cache ? WriteAll(file_.fd(), block) : file_.Write(block).ok()))
+      return SystemError("write in " + path_);
     file_bytes_ += block.size();
     block.clear();
   }
@@ -69,9 +91,6 @@ Status RecordSorter::ForEach(const Visitor& visit) {
 
 Status RecordSorter::Reader::Begin() {
   sorter_->SortHeld();
-  if (!sorter_->runs_.empty()) {
-    RAFTKV_ASSIGN_OR_RETURN(file_, InputFile::Open(sorter_->file_.path()));
-  }
   const auto is_block_before = [this](const Block& block) {
     return std::string_view(&block.last_letter, 1) < from_.substr(0, 1);
   };
@@ -79,7 +98,7 @@ Status RecordSorter::Reader::Begin() {
     places_.emplace_back().blocks = {std::ranges::partition_point(run, is_block_before), run.end()};
   }
   const std::vector<Held>& held = sorter_->held_;
-  const auto is_before = [this](const Held& each) { return sorter_->RecordOf(each).key < from_; };
+  const auto is_before = [this](const Held& each) { return sorter_->KeyOf(each) < from_; };
   places_.emplace_back().held = {std::ranges::partition_point(held, is_before), held.end()};
   for (Place& place : places_) RAFTKV_RETURN_IF_ERROR(Advance(&place));
   return Status::Ok();
@@ -89,9 +108,12 @@ Status RecordSorter::Reader::Advance(Place* place) {
   if (place->rest.empty() && !place->blocks.empty()) {
     const Block& block = place->blocks.front();
     place->blocks = place->blocks.subspan(1);
-    RAFTKV_RETURN_IF_ERROR(file_->Read(block.offset, block.bytes, &place->block));
-    if (Crc32c(place->block) != block.crc)
-      return {Code::kIoError, "the temporary file " + file_->name() + " is damaged"};
+    place->block.resize(block.bytes);
+    const ssize_t got = pread(sorter_->file_.fd(), place->block.data(), block.bytes,
+                              static_cast<off_t>(block.offset));
+    if (got < 0) return SystemError("read a temporary file in " + sorter_->path_);
+    if (got != std::ssize(place->block) || Crc32c(place->block) != block.crc)
+      return {Code::kIoError, "a temporary file in " + sorter_->path_ + " is damaged"};
     place->rest = place->block;
   }
   if (!place->held.empty()) {

@@ -1,9 +1,9 @@
 // Sorts more records than fit into memory.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -12,9 +12,16 @@
 
 #include "common/files/new_file.h"
 #include "common/status.h"
-#include "etcd/input_file.h"
 
 namespace raftkv::etcd {
+
+struct SortRoom {
+  size_t memory_bytes = 32 << 20;
+  // Says whether the disk can spare so many more bytes. Empty: it can spare none.
+  std::function<bool(uint64_t bytes)> has_disk_for = nullptr;
+  // Leaving the sorted runs in the page cache is quicker, but pushes other data out of it.
+  bool uses_page_cache = true;
+};
 
 // An external merge sort. Whenever the memory is full, its records go to a file as one sorted run.
 class RecordSorter {
@@ -27,22 +34,26 @@ class RecordSorter {
   class Reader;
 
   // The directory `path` is made if it is needed, and removed with this object.
-  explicit RecordSorter(std::string path, uint64_t memory_bytes = 16 << 20)
-      : path_(std::move(path)), memory_bytes_(memory_bytes) {}
+  RecordSorter(std::string path, SortRoom room) : path_(std::move(path)), room_(std::move(room)) {}
+  // Takes as much of the disk as it needs.
+  explicit RecordSorter(std::string path, size_t memory_bytes = 16 << 20)
+      : RecordSorter(std::move(path),
+                     {memory_bytes, [](uint64_t) { return true; }, /*uses_page_cache=*/false}) {}
   ~RecordSorter();
   RecordSorter(const RecordSorter&) = delete;
   RecordSorter& operator=(const RecordSorter&) = delete;
 
-  // Of records with the same key, only one is kept. No reader may be in use.
+  // Of records with the same key, only one is kept. No reader may be in use. After an error, the sorter
+  // is of no use any more.
   Status Add(std::string_view key, std::string_view value);
-  // Visits all records in ascending order.
+  // Visits all records in ascending order. May be repeated.
   Status ForEach(const Visitor& visit);
 
  private:
   struct Held {
-    uint32_t offset;  // in `bytes_`
+    uint64_t head;    // the key's first bytes, which decide most comparisons
+    uint32_t offset;  // of the key in `bytes_`, where the value's length and the value follow it
     uint32_t key_bytes;
-    uint32_t value_bytes;
   };
   struct Block {
     uint64_t offset;
@@ -51,12 +62,13 @@ class RecordSorter {
     char last_letter;  // the first byte of its last key, so that a reader can skip the block
   };
 
+  std::string_view KeyOf(const Held& held) const;
   Record RecordOf(const Held& held) const;
   void SortHeld();
   Status Spill();
 
   const std::string path_;
-  const uint64_t memory_bytes_;
+  const SortRoom room_;
   std::string bytes_;
   std::vector<Held> held_;
   bool is_sorted_ = true;
@@ -90,7 +102,6 @@ class RecordSorter::Reader {
 
   RecordSorter* const sorter_;
   std::string from_;  // the lowest key that may come next
-  std::unique_ptr<InputFile> file_;
   std::vector<Place> places_;
   std::vector<Place*> heap_;
 };

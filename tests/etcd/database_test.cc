@@ -99,6 +99,25 @@ TEST(RecordSorter, SortsMoreThanItHoldsInMemory) {
   }
 }
 
+TEST(RecordSorter, TellsKeysApartThatBeginAlike) {
+  using namespace std::string_literals;
+  const store::TempDir dir;
+  const std::vector<std::string> keys = {"",         "a",         "a\0"s,      "a\0\0"s, "a\1",
+                                         "abcdefgh", "abcdefgh1", "abcdefgh2", "a\xff",  "\xff"};
+  for (const size_t memory_bytes : {100, 10'000}) {
+    RecordSorter sorter(dir.path() + "/sort", memory_bytes);
+    for (auto key = keys.rbegin(); key != keys.rend(); ++key)
+      ASSERT_TRUE(sorter.Add(*key, "").ok());
+    std::vector<std::string> sorted;
+    const auto add = [&sorted](std::string_view key, std::string_view /*value*/) {
+      sorted.emplace_back(key);
+      return Status::Ok();
+    };
+    ASSERT_TRUE(sorter.ForEach(add).ok());
+    EXPECT_EQ(sorted, keys);
+  }
+}
+
 class ExportTest : public ::testing::Test {
  protected:
   void SetUp() override {

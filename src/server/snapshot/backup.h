@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "common/status.h"
-#include "etcd/version_sorter.h"
+#include "etcd/record_sorter.h"
 #include "server/admission/rooms/memory_budget.h"
 #include "store/engine/engine.h"
 #include "store/snapshot/snapshot_file.h"

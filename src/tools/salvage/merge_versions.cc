@@ -12,7 +12,7 @@
 #include <fmt/core.h>
 
 #include "common/coding.h"
-#include "etcd/version_sorter.h"
+#include "etcd/record_sorter.h"
 #include "store/records/value_record.h"
 #include "tools/salvage/garbled_keys.h"
 #include "tools/salvage/revision_gaps.h"
@@ -90,7 +90,8 @@ class VersionMerge {
         draft_(draft),
         attachments_(attachments),
         gaps_(sources),
-        index_(draft->path(), {.has_disk_for = [](uint64_t) { return true; }}) {}
+        index_(draft->path() + "/changes",
+               etcd::SortRoom{.has_disk_for = [](uint64_t) { return true; }}) {}
 
   // The versions of a key come newest first.
   Status Take(std::span<const Zipper::Found> found) {
@@ -143,8 +144,11 @@ class VersionMerge {
     Progress progress("writing the revision index", "changes");
     store::Revision last;
     int64_t newest = 0;
-    RAFTKV_RETURN_IF_ERROR(index_.ForEach([&](store::Revision revision, std::string_view bytes) {
+    const auto write_entry = [&](std::string_view key, std::string_view bytes) {
       progress.Add();
+      key.remove_suffix(sizeof(entries_));
+      store::Revision revision;
+      RAFTKV_RETURN_IF_ERROR(store::DecodeRevisionKey(key, &revision));
       if (std::exchange(last, revision) == revision) {
         return ErrOtherHistory(
             fmt::format("they have different keys at revision {}", revision.main));
@@ -152,8 +156,9 @@ class VersionMerge {
       gaps_.Add(revision, bytes.front() != 0);
       if (bytes.size() == 1) return Status::Ok();
       newest = revision.main;
-      return draft_->Add(store::RevisionKey(revision), bytes.substr(1));
-    }));
+      return draft_->Add(key, bytes.substr(1));
+    };
+    RAFTKV_RETURN_IF_ERROR(index_.ForEach(write_entry));
     gaps_.Report(draft_);
     applied->compacted_to = applied->compact_revision;
     applied->layout = store::ValueLayout::kInline;
@@ -341,8 +346,10 @@ class VersionMerge {
 
   Status AddToIndex(const Evidence& version, std::string_view record) {
     entry_.assign(1, version.is_indexed ? 1 : 0).append(record);
-    return index_.Add(version.revision, entry_) ? Status::Ok()
-                                                : SystemError("write in " + draft_->path());
+    // The sorter would keep only one of two entries for a revision, but Finish must see both.
+    std::string key = store::RevisionKey(version.revision);
+    AppendBigEndian64(&key, entries_++);
+    return index_.Add(key, entry_);
   }
 
   void LoseOlder(int64_t first, int64_t last) {
@@ -363,7 +370,8 @@ class VersionMerge {
   Draft* const draft_;
   SortedRemains* const attachments_;
   RevisionGaps gaps_;
-  etcd::VersionSorter index_;
+  etcd::RecordSorter index_;
+  uint64_t entries_ = 0;  // in `index_`
   std::string user_key_;
   std::string data_key_;
   KeyInProgress key_;
