@@ -239,7 +239,7 @@ StatusOr<RestoredMoment> RestoreLostBackup(Place* place, const LostBackup& found
   RestoredMoment moment{restore.history,
                         "the state of " + Describe((*state)->last_moment()) + ", " + entry};
   RAFTKV_ASSIGN_OR_RETURN(const auto snapshot, (*state)->ToSnapshot());
-  RAFTKV_RETURN_IF_ERROR(store::RestoreFrom(snapshot.get(), restore).status());
+  RAFTKV_RETURN_IF_ERROR(store::RestoreFrom(snapshot.get(), restore));
   return moment;
 }
 

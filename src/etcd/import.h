@@ -18,7 +18,7 @@ StatusOr<store::SnapshotFileInfo> ReadInto(const Database& database, store::Snap
 // Works like store::ReadSnapshotFile, for a backup of raftkv in either format.
 StatusOr<store::SnapshotFileInfo> ReadOwnBackup(const std::string& path, store::SnapshotSink* sink);
 
-// Works like store::RestoreSnapshot.
+// Works like store::RestoreChunks.
 StatusOr<store::SnapshotFileInfo> Import(const Database& database,
                                          const store::RestoreOptions& options, Progress* progress);
 

@@ -364,8 +364,7 @@ class RestoredRightsTest : public RightsApplierTest {
     options.identity.node_name = "n";
     options.drop_auth = drop_auth;
     auto source = SnapshotSource::Open(CheckpointOf(&node_, dir.path() + "/c"), {}, 1).value();
-    const auto restored = RestoreFrom(source.get(), options);
-    EXPECT_TRUE(restored.ok()) << restored.status();
+    EXPECT_EQ(RestoreFrom(source.get(), options), Status::Ok());
     const auto engine = Engine::Open(options.engine).value();
     const auto store = KvStore::Open(engine.get());
     EXPECT_TRUE(store.ok()) << store.status();

@@ -203,6 +203,13 @@ TEST_F(Sink, RefusesANewerVersion) {
 
 class SnapshotFile : public testing::Test {
  protected:
+  Status Restore(const RestoreOptions& options) const {
+    RAFTKV_ASSIGN_OR_RETURN(const SnapshotHeader header, ReadSnapshotFileHeader(path_));
+    return RestoreChunks(header.applied, options, [this](SnapshotSink* sink) {
+      return ReadSnapshotFile(path_, sink).status();
+    });
+  }
+
   void Write(TestNode* node) {
     auto source = SnapshotSource::Open(CheckpointOf(node, dir_.path() + "/c"), {}, kId).value();
     ASSERT_TRUE(WriteSnapshotFile(source.get(), [this](std::string_view bytes) {
@@ -360,8 +367,7 @@ TEST_F(SnapshotFile, IsRestoredToANewClusterWithTheRevisionRaised) {
   options.identity.node = NodeId(4);
   options.identity.node_name = "n4";
   options.raft_meta = {{"extra", "record"}};
-  const auto info = RestoreSnapshot(path_, options);
-  ASSERT_TRUE(info.ok()) << info.status().ToString();
+  ASSERT_EQ(Restore(options), Status::Ok());
   EXPECT_FALSE(std::filesystem::exists(options.engine.path + ".restore"));
   auto engine = Engine::Open(options.engine).value();
   EXPECT_EQ(engine->identity().cluster, ClusterId(9));
@@ -387,7 +393,7 @@ TEST_F(SnapshotFile, IsRestoredToANewClusterWithTheRevisionRaised) {
   request.set_key("a");
   EXPECT_EQ(store.Range(request)->kvs(0).value(), "1");
   EXPECT_TRUE(KvStore::Open(engine.get()).ok());
-  EXPECT_EQ(RestoreSnapshot(path_, options).status().code(), Code::kAlreadyExists);
+  EXPECT_EQ(Restore(options).code(), Code::kAlreadyExists);
 }
 
 TEST_F(SnapshotFile, ARestoreRecordsAParentThatNoMemberHasPublishedYet) {
@@ -399,7 +405,7 @@ TEST_F(SnapshotFile, ARestoreRecordsAParentThatNoMemberHasPublishedYet) {
   options.identity = {.cluster = ClusterId(9), .node = NodeId(4), .node_name = "n4"};
   options.members = {NodeId(4)};
   options.source_history = ClusterHistory{HistoryId(77), node.engine().identity().cluster};
-  ASSERT_EQ(RestoreSnapshot(path_, options).status(), Status::Ok());
+  ASSERT_EQ(Restore(options), Status::Ok());
 
   const auto engine = Engine::Open(options.engine).value();
   std::string record;

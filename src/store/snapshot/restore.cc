@@ -19,10 +19,6 @@
 namespace raftkv::store {
 namespace {
 
-rocksdb::Env* EnvOfRestore(const RestoreOptions& options) {
-  return options.engine.env != nullptr ? options.engine.env : rocksdb::Env::Default();
-}
-
 // A record of a kind that this version does not know is kept.
 bool IsRestored(std::string_view key, const RestoreOptions& options) {
   const RecordKind* const kind = FindRecordKind(key);
@@ -133,21 +129,29 @@ Status MakeDatabase(SnapshotSink* sink, const std::vector<etcdserverpb::Member>&
   return options.on_made(options.engine, sink->header().membership, published);
 }
 
-// Makes the database of what `fill` puts into the sink. Tables are made in a directory beside it.
-Status Build(const AppliedRecord& before, const RestoreOptions& options,
-             const std::function<Status(SnapshotSink*)>& fill) {
-  RAFTKV_ASSIGN_OR_RETURN(const AppliedRecord after, RestoredRecord(before, options));
-  const std::string applied = EncodeAppliedRecord(after);
+}  // namespace
+
+int64_t RestoredRevision(int64_t revision, const RestoreOptions& options) {
+  return revision + BumpOf(revision, options);
+}
+
+Status RestoreChunks(const AppliedRecord& applied, const RestoreOptions& options,
+                     const std::function<Status(SnapshotSink*)>& fill) {
+  rocksdb::Env* const env = options.engine.env ? options.engine.env : rocksdb::Env::Default();
+  if (env->FileExists(options.engine.path).ok()) {
+    return {Code::kAlreadyExists,
+            options.engine.path + " exists: what is restored goes to a new directory only"};
+  }
+  RAFTKV_ASSIGN_OR_RETURN(const AppliedRecord after, RestoredRecord(applied, options));
   const std::string directory = options.engine.path + ".restore";
   RAFTKV_RETURN_IF_ERROR(RemoveTree(directory, options.engine.env));
   if (options.engine.env == nullptr) RAFTKV_RETURN_IF_ERROR(MakeDirectories(directory));
-  RAFTKV_RETURN_IF_ERROR(
-      FromRocksDb(EnvOfRestore(options)->CreateDirIfMissing(directory), "making " + directory));
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->CreateDirIfMissing(directory), "making " + directory));
   std::vector<etcdserverpb::Member> published;
   SnapshotSink sink(
       directory, std::nullopt,
       [&](std::string_view key, std::string_view record, std::optional<std::string>* replacement) {
-        if (key == AppliedKey()) *replacement = applied;
+        if (key == AppliedKey()) *replacement = EncodeAppliedRecord(after);
         if (key.front() == kLeaseKind) *replacement = RestoredLease(key, record);
         if (key.front() == kMemberKind) published.push_back(MemberIn(key, record));
         if (key == AuthKey()) {
@@ -162,49 +166,14 @@ Status Build(const AppliedRecord& before, const RestoreOptions& options,
   return status.ok() ? removed : status;
 }
 
-Status CheckIsNew(const RestoreOptions& options) {
-  if (!EnvOfRestore(options)->FileExists(options.engine.path).ok()) return Status::Ok();
-  return Status(Code::kAlreadyExists,
-                options.engine.path + " exists: what is restored goes to a new directory only");
-}
-
-}  // namespace
-
-int64_t RestoredRevision(int64_t revision, const RestoreOptions& options) {
-  return revision + BumpOf(revision, options);
-}
-
-StatusOr<SnapshotFileInfo> RestoreSnapshot(const std::string& file, const RestoreOptions& options) {
-  RAFTKV_RETURN_IF_ERROR(CheckIsNew(options));
-  RAFTKV_ASSIGN_OR_RETURN(const SnapshotHeader header, ReadSnapshotFileHeader(file));
-  SnapshotFileInfo info;
-  RAFTKV_RETURN_IF_ERROR(Build(header.applied, options, [&](SnapshotSink* sink) -> Status {
-    RAFTKV_ASSIGN_OR_RETURN(info, ReadSnapshotFile(file, sink));
-    if (info.header.id == header.id) return Status::Ok();
-    return {Code::kIoError, file + " was replaced while it was read; try again"};
-  }));
-  return info;
-}
-
-Status RestoreChunks(const AppliedRecord& applied, const RestoreOptions& options,
-                     const std::function<Status(SnapshotSink*)>& fill) {
-  RAFTKV_RETURN_IF_ERROR(CheckIsNew(options));
-  return Build(applied, options, fill);
-}
-
-StatusOr<SnapshotHeader> RestoreFrom(SnapshotSource* source, const RestoreOptions& options) {
-  RAFTKV_RETURN_IF_ERROR(CheckIsNew(options));
-  const Status status =
-      Build(source->header().applied, options, [source](SnapshotSink* sink) -> Status {
-        std::string chunk;
-        for (;;) {
-          RAFTKV_ASSIGN_OR_RETURN(const bool more, source->Next(&chunk));
-          if (!more) return Status::Ok();
-          RAFTKV_RETURN_IF_ERROR(sink->Add(chunk));
-        }
-      });
-  if (!status.ok()) return status;
-  return source->header();
+Status RestoreFrom(SnapshotSource* source, const RestoreOptions& options) {
+  return RestoreChunks(source->header().applied, options, [source](SnapshotSink* sink) -> Status {
+    for (std::string chunk;;) {
+      RAFTKV_ASSIGN_OR_RETURN(const bool more, source->Next(&chunk));
+      if (!more) return Status::Ok();
+      RAFTKV_RETURN_IF_ERROR(sink->Add(chunk));
+    }
+  });
 }
 
 }  // namespace raftkv::store

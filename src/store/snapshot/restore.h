@@ -65,18 +65,16 @@ struct RestoreOptions {
 // Returns the revision of the restored directory, for a backup of `revision`.
 int64_t RestoredRevision(int64_t revision, const RestoreOptions& options);
 
-// Restores the backup `file`. The database is made only once all of the file has been checked. Leaves
-// out the former cluster's configuration, members and alarms. Needs disk space for the tables in the
-// directory `engine.path` + ".restore", which is removed at the end, also after a failure.
+// Restores the snapshot whose chunks `fill` puts into the sink. `applied` is that of its header. The
+// database is made only once all of the snapshot has been checked. Leaves out the former cluster's
+// configuration, members and alarms. Needs disk space for the tables in the directory `engine.path` +
+// ".restore", which is removed at the end, also after a failure.
 // Returns kFailedPrecondition if members of the former cluster could mix with the new one.
-StatusOr<SnapshotFileInfo> RestoreSnapshot(const std::string& file, const RestoreOptions& options);
-
-// Restores the snapshot whose chunks `fill` puts into the sink. `applied` is that of its header.
 Status RestoreChunks(const AppliedRecord& applied, const RestoreOptions& options,
                      const std::function<Status(SnapshotSink*)>& fill);
 
 // Restores from a database that was opened read-only. Everything to be restored must have been
 // flushed there.
-StatusOr<SnapshotHeader> RestoreFrom(SnapshotSource* source, const RestoreOptions& options);
+Status RestoreFrom(SnapshotSource* source, const RestoreOptions& options);
 
 }  // namespace raftkv::store

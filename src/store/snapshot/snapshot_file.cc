@@ -36,21 +36,24 @@ std::launch LaunchPolicyFor(std::string_view chunk) {
   return std::launch::async | std::launch::deferred;
 }
 
-// Gives the file to `reader`, in pieces of `piece_bytes`, until it ends or `is_enough` returns true.
+// Gives the file to `reader`, in pieces of `piece_bytes`, until it ends or `is_enough` returns true
+// for the size of the last piece.
 Status Feed(const std::string& path, size_t piece_bytes, SnapshotFileReader* reader,
-            const std::function<bool()>& is_enough) {
+            const std::function<bool(size_t)>& is_enough) {
   std::error_code error;
   const uint64_t size = std::filesystem::file_size(path, error);
   if (error) return {Code::kIoError, "opening " + path + ": " + error.message()};
   std::ifstream in(path, std::ios::binary);
-  if (!in.is_open()) return {Code::kIoError, "opening " + path + " failed"};
+  if (!in.is_open()) return SystemError("read " + path);
   std::string piece;
-  for (uint64_t offset = 0; offset < size && !is_enough(); offset += piece.size()) {
+  for (uint64_t offset = 0; offset < size; offset += piece.size()) {
     piece.resize(std::min<uint64_t>(piece_bytes, size - offset));
     if (!in.read(piece.data(), static_cast<std::streamsize>(piece.size()))) {
+      if (!in.eof()) return SystemError("read " + path);
       return {Code::kIoError, "reading " + path + " at offset " + std::to_string(offset)};
     }
     RAFTKV_RETURN_IF_ERROR(reader->Add(piece));
+    if (is_enough(piece.size())) break;
   }
   return Status::Ok();
 }
@@ -215,16 +218,20 @@ StatusOr<SnapshotFileInfo> SnapshotFileReader::Finish() const {
   return info;
 }
 
-StatusOr<SnapshotFileInfo> ReadSnapshotFile(const std::string& path, SnapshotSink* sink) {
+StatusOr<SnapshotFileInfo> ReadSnapshotFile(const std::string& path, SnapshotSink* sink,
+                                            const std::function<void(size_t)>& on_read) {
   SnapshotFileReader reader(path, sink);
-  RAFTKV_RETURN_IF_ERROR(Feed(path, 256 << 10, &reader, [] { return false; }));
+  RAFTKV_RETURN_IF_ERROR(Feed(path, 256 << 10, &reader, [&on_read](size_t bytes) {
+    if (on_read) on_read(bytes);
+    return false;
+  }));
   return reader.Finish();
 }
 
 StatusOr<SnapshotHeader> ReadSnapshotFileHeader(const std::string& path) {
   SnapshotFileReader reader(path, nullptr);
   const auto has_header = [&reader] { return reader.check().next_chunk() > 0; };
-  RAFTKV_RETURN_IF_ERROR(Feed(path, 4 << 10, &reader, has_header));
+  RAFTKV_RETURN_IF_ERROR(Feed(path, 4 << 10, &reader, [&](size_t) { return has_header(); }));
   if (!has_header()) return reader.Finish().status();
   return reader.check().header();
 }

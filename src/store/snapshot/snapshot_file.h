@@ -104,8 +104,9 @@ class SnapshotFileReader {
   std::string partial_;  // what has arrived of the next part
 };
 
-// Reads and checks a whole file with a SnapshotFileReader.
-StatusOr<SnapshotFileInfo> ReadSnapshotFile(const std::string& path, SnapshotSink* sink);
+// Reads and checks a whole file with a SnapshotFileReader. `on_read` gets the size of each piece.
+StatusOr<SnapshotFileInfo> ReadSnapshotFile(const std::string& path, SnapshotSink* sink,
+                                            const std::function<void(size_t)>& on_read = nullptr);
 
 // Reads and checks a file only as far as its header.
 StatusOr<SnapshotHeader> ReadSnapshotFileHeader(const std::string& path);

@@ -1,7 +1,6 @@
 #include "tools/support/backup_file.h"
 
 #include <filesystem>
-#include <fstream>
 
 #include "tools/support/progress.h"
 
@@ -13,17 +12,8 @@ StatusOr<store::SnapshotFileInfo> ReadWithProgress(const std::string& path,
   std::error_code error;
   const uint64_t size = std::filesystem::file_size(path, error);
   if (error) return Status(Code::kIoError, "opening " + path + ": " + error.message());
-  std::ifstream file(path, std::ios::binary);
   Progress progress("reading the backup", Progress::kBytes, size);
-  store::SnapshotFileReader reader(path, sink);
-  std::string piece(256 << 10, '\0');
-  while (!file.eof()) {
-    const auto bytes = static_cast<size_t>(file.read(piece.data(), std::ssize(piece)).gcount());
-    if (file.fail() && !file.eof()) return SystemError("read " + path);
-    RAFTKV_RETURN_IF_ERROR(reader.Add({piece.data(), bytes}));
-    progress.Add(bytes);
-  }
-  return reader.Finish();
+  return store::ReadSnapshotFile(path, sink, [&progress](size_t bytes) { progress.Add(bytes); });
 }
 
 }  // namespace

@@ -11,7 +11,7 @@ namespace raftkv::tools {
 // Works like store::ReadSnapshotFile without a sink.
 StatusOr<store::SnapshotFileInfo> CheckBackupFile(const std::string& path);
 
-// Works like store::RestoreSnapshot. `header` is that of the file.
+// Works like store::RestoreChunks, for a backup file. `header` is that of the file.
 StatusOr<store::SnapshotFileInfo> RestoreBackupFile(const std::string& path,
                                                     const store::SnapshotHeader& header,
                                                     const store::RestoreOptions& options);

@@ -23,6 +23,7 @@
 #include "tools/dump/dump_fixture.h"
 #include "tools/dump/dump_users.h"
 #include "tools/dump/read/state_reader.h"
+#include "tools/support/backup_file.h"
 #include "tools/support/new_cluster.h"
 
 namespace raftkv::tools::dump {
@@ -110,8 +111,8 @@ class NewRecordKindDeathTest : public DumpTest {
       }));
       out.close();
       RAFTKV_ASSIGN_OR_RETURN(const store::RestoreOptions options, NewClusterOptions({}, to));
-      RAFTKV_RETURN_IF_ERROR(
-          MakeNewDirectory(to, [&] { return store::RestoreSnapshot(file, options).status(); }));
+      RAFTKV_RETURN_IF_ERROR(MakeNewDirectory(
+          to, [&] { return RestoreBackupFile(file, source->header(), options).status(); }));
       return std::string();
     };
     return CallInChild(work).status();

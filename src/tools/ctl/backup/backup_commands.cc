@@ -159,7 +159,7 @@ StatusOr<std::string> RestoreToDirectory(const Output& output, BackupSourceFlags
   // That disk is sure to be meant for this much data.
   if (source.scratch_dir.empty()) source.scratch_dir = RestoreScratchIn(data_dir);
   const auto restore = [&options](store::SnapshotSource* snapshot) {
-    return store::RestoreFrom(snapshot, options).status();
+    return store::RestoreFrom(snapshot, options);
   };
   backup::Moment moment;
   RAFTKV_RETURN_IF_ERROR(MakeNewDirectory(data_dir, [&]() -> Status {

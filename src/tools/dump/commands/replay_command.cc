@@ -57,7 +57,7 @@ Status ReplayCommand::RunOn(const NodeDirectory& directory, Report* report) {
   const store::AppliedRecord applied = state->kv().applied();
   RAFTKV_RETURN_IF_ERROR(MakeNewDirectory(out_, [&]() -> Status {
     RAFTKV_ASSIGN_OR_RETURN(const auto source, state->TakeSource());
-    return store::RestoreFrom(source.get(), restore_).status();
+    return store::RestoreFrom(source.get(), restore_);
   }));
   report->Print(Text(*state, applied),
                 Json{{"type", "replayed"},

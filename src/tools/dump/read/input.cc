@@ -89,7 +89,7 @@ std::string EtcdDirectoryOf(const std::string& path) {
 Status RestoreForReading(store::SnapshotSource* snapshot, const std::string& out) {
   RAFTKV_ASSIGN_OR_RETURN(store::RestoreOptions options, OptionsForReading(out));
   options.identity.cluster = snapshot->header().cluster;
-  return store::RestoreFrom(snapshot, options).status();
+  return store::RestoreFrom(snapshot, options);
 }
 
 std::string NodeDirectoryIn(const std::string& path) {
