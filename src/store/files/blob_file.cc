@@ -1,6 +1,5 @@
 #include "store/files/blob_file.h"
 
-#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -17,56 +16,21 @@ constexpr uint32_t kBlobMagic = 2395959;
 constexpr uint32_t kBlobVersion = 1;
 constexpr uint8_t kLz4 = 4;  // as SetBlobFiles (engine_options.cc) asks for
 constexpr uint64_t kChecksummedRecordHeaderBytes = 24;
-// What is read at once, unless a single value is larger.
-constexpr uint64_t kBlobReadBytes = 1 << 20;
 
 Status DamagedBlobFile(uint64_t offset, const std::string& what) {
   return {Code::kCorruption, what + " at offset " + std::to_string(offset)};
 }
 
-// Reads a file from front to back through a buffer.
-class BlobFileBytes {
- public:
-  BlobFileBytes(rocksdb::SequentialFile* file, uint64_t size) : file_(file), left_(size) {}
-
-  uint64_t offset() const { return offset_; }
-  uint64_t left() const { return left_; }  // up to the end of the file
-
-  // `out` is valid until the next call. `bytes` is at most left().
-  Status Take(uint64_t bytes, std::string_view* out) {
-    if (buffer_.size() - at_ < bytes) RAFTKV_RETURN_IF_ERROR(Fill(bytes));
-    *out = std::string_view(buffer_).substr(at_, bytes);
-    at_ += bytes;
-    offset_ += bytes;
-    left_ -= bytes;
-    return Status::Ok();
-  }
-
- private:
-  Status Fill(uint64_t bytes) {
-    buffer_.erase(0, at_);
-    at_ = 0;
-    const uint64_t have = buffer_.size();
-    const uint64_t wanted = std::min(left_, std::max(bytes, kBlobReadBytes));
-    buffer_.resize(wanted);
-    rocksdb::Slice got;
-    const rocksdb::Status status = file_->Read(wanted - have, &got, buffer_.data() + have);
-    if (!status.ok()) return FromRocksDb(status, "reading the file");
-    if (got.size() < wanted - have) {
-      return {Code::kIoError, "fewer bytes were read than the file has"};
-    }
-    if (got.data() != buffer_.data() + have) {
-      std::copy(got.data(), got.data() + got.size(), buffer_.data() + have);
-    }
-    return Status::Ok();
-  }
-
-  rocksdb::SequentialFile* const file_;
-  std::string buffer_;
-  size_t at_ = 0;
-  uint64_t offset_ = 0;
-  uint64_t left_;
-};
+// The result is valid as long as `scratch` is unchanged.
+StatusOr<std::string_view> ReadBlobBytes(const rocksdb::RandomAccessFile& file, uint64_t offset,
+                                         uint64_t bytes, std::string* scratch) {
+  scratch->resize(bytes);
+  rocksdb::Slice got;
+  RAFTKV_RETURN_IF_ERROR(
+      FromRocksDb(file.Read(offset, bytes, &got, scratch->data()), "reading the file"));
+  if (got.size() == bytes) return got.ToStringView();
+  return Status(Code::kIoError, "fewer bytes were read than the file has");
+}
 
 Status ReadBlobHeader(std::string_view header, uint32_t* family_id) {
   uint32_t magic = 0;
@@ -100,13 +64,13 @@ Status ReadBlobFooter(std::string_view footer, uint64_t offset, uint64_t* values
   return is_intact ? Status::Ok() : DamagedBlobFile(offset, "there is no intact footer");
 }
 
-Status ScanRecord(BlobFileBytes* file, BlobFileScan* scan) {
-  const uint64_t offset = file->offset();
-  std::string_view header;
-  if (file->left() < kBlobRecordHeaderBytes + kBlobFooterBytes) {
-    return DamagedBlobFile(offset, "the file ends within a record");
-  }
-  RAFTKV_RETURN_IF_ERROR(file->Take(kBlobRecordHeaderBytes, &header));
+// Returns where the next record begins. The footer begins at `end`.
+StatusOr<uint64_t> ScanRecord(const rocksdb::RandomAccessFile& file, uint64_t offset, uint64_t end,
+                              std::string* scratch, BlobFileScan* scan) {
+  const uint64_t key_at = offset + kBlobRecordHeaderBytes;
+  if (key_at > end) return DamagedBlobFile(offset, "the file ends within a record");
+  RAFTKV_ASSIGN_OR_RETURN(std::string_view header,
+                          ReadBlobBytes(file, offset, kBlobRecordHeaderBytes, scratch));
   const uint32_t header_crc = MaskCrc(Crc32c(header.substr(0, kChecksummedRecordHeaderBytes)));
   uint64_t key_bytes = 0;
   uint64_t value_bytes = 0;
@@ -122,77 +86,52 @@ Status ScanRecord(BlobFileBytes* file, BlobFileScan* scan) {
   if (header_crc != stored_header_crc) {
     return DamagedBlobFile(offset, "the checksum of a record's header does not match");
   }
-  const uint64_t room = file->left() - kBlobFooterBytes;
+  const uint64_t room = end - key_at;
   if (key_bytes > room || value_bytes > room - key_bytes) {
     return DamagedBlobFile(offset, "a record reaches over the end of the file");
   }
-  std::string_view record;
-  RAFTKV_RETURN_IF_ERROR(file->Take(key_bytes + value_bytes, &record));
+  RAFTKV_ASSIGN_OR_RETURN(const std::string_view record,
+                          ReadBlobBytes(file, key_at, key_bytes + value_bytes, scratch));
   if (MaskCrc(Crc32c(record)) == stored_crc) {
     ++scan->values;
   } else if (++scan->damaged == 1) {
     scan->first_damaged_key = record.substr(0, key_bytes);
   }
-  return Status::Ok();
+  return key_at + record.size();
 }
 
-StatusOr<uint64_t> BlobFileSize(const std::string& path, rocksdb::Env* env) {
+Status ScanWholeBlobFile(const std::string& path, BlobFileScan* scan) {
+  rocksdb::Env* const env = rocksdb::Env::Default();
   uint64_t size = 0;
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->GetFileSize(path, &size), "looking for the file"));
   if (size < kBlobHeaderBytes + kBlobFooterBytes) return DamagedBlobFile(size, "the file ends");
-  return size;
-}
-
-Status ScanRecords(const std::string& path, rocksdb::Env* env, uint64_t values,
-                   BlobFileScan* scan) {
-  RAFTKV_ASSIGN_OR_RETURN(const uint64_t size, BlobFileSize(path, env));
-  std::unique_ptr<rocksdb::SequentialFile> opened;
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->NewSequentialFile(path, &opened, rocksdb::EnvOptions()),
+  std::unique_ptr<rocksdb::RandomAccessFile> file;
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->NewRandomAccessFile(path, &file, rocksdb::EnvOptions()),
                                      "opening the file"));
-  BlobFileBytes file(opened.get(), size);
-  std::string_view header;
-  RAFTKV_RETURN_IF_ERROR(file.Take(kBlobHeaderBytes, &header));
-  while (file.left() > kBlobFooterBytes) RAFTKV_RETURN_IF_ERROR(ScanRecord(&file, scan));
+  // If the header or the footer is damaged, RocksDB reads nothing of the file.
+  const uint64_t end = size - kBlobFooterBytes;
+  std::string scratch;
+  uint64_t values = 0;
+  RAFTKV_ASSIGN_OR_RETURN(const auto header, ReadBlobBytes(*file, 0, kBlobHeaderBytes, &scratch));
+  RAFTKV_RETURN_IF_ERROR(ReadBlobHeader(header, &scan->family_id));
+  RAFTKV_ASSIGN_OR_RETURN(const auto footer, ReadBlobBytes(*file, end, kBlobFooterBytes, &scratch));
+  RAFTKV_RETURN_IF_ERROR(ReadBlobFooter(footer, end, &values));
+  for (uint64_t offset = kBlobHeaderBytes; offset < end;) {
+    RAFTKV_ASSIGN_OR_RETURN(offset, ScanRecord(*file, offset, end, &scratch, scan));
+  }
   const uint64_t records = scan->values + scan->damaged;
   if (records == values) return Status::Ok();
-  return DamagedBlobFile(file.offset(), "the footer speaks of " + std::to_string(values) +
-                                            " values, but there are " + std::to_string(records));
+  return DamagedBlobFile(end, "the footer speaks of " + std::to_string(values) +
+                                  " values, but there are " + std::to_string(records));
 }
 
 }  // namespace
 
 uint64_t BlobFileNumber(std::string_view name) { return FileNumber(name, ".blob"); }
 
-StatusOr<BlobFileFrame> ReadBlobFileFrame(const std::string& path) {
-  rocksdb::Env* const env = rocksdb::Env::Default();
-  RAFTKV_ASSIGN_OR_RETURN(const uint64_t size, BlobFileSize(path, env));
-  std::unique_ptr<rocksdb::RandomAccessFile> file;
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(env->NewRandomAccessFile(path, &file, rocksdb::EnvOptions()),
-                                     "opening the file"));
-  const auto read = [&](uint64_t offset, uint64_t bytes) -> StatusOr<std::string> {
-    std::string scratch(bytes, '\0');
-    rocksdb::Slice got;
-    RAFTKV_RETURN_IF_ERROR(
-        FromRocksDb(file->Read(offset, bytes, &got, scratch.data()), "reading the file"));
-    if (got.size() == bytes) return got.ToString();
-    return Status(Code::kIoError, "fewer bytes were read than the file has");
-  };
-  BlobFileFrame frame;
-  RAFTKV_ASSIGN_OR_RETURN(const std::string header, read(0, kBlobHeaderBytes));
-  RAFTKV_RETURN_IF_ERROR(ReadBlobHeader(header, &frame.family_id));
-  const uint64_t end = size - kBlobFooterBytes;
-  RAFTKV_ASSIGN_OR_RETURN(const std::string footer, read(end, kBlobFooterBytes));
-  RAFTKV_RETURN_IF_ERROR(ReadBlobFooter(footer, end, &frame.values));
-  return frame;
-}
-
 BlobFileScan ScanBlobFile(const std::string& path) {
   BlobFileScan scan;
-  const StatusOr<BlobFileFrame> frame = ReadBlobFileFrame(path);
-  scan.status = frame.status();
-  if (!frame.ok()) return scan;
-  scan.family_id = frame->family_id;
-  scan.status = ScanRecords(path, rocksdb::Env::Default(), frame->values, &scan);
+  scan.status = ScanWholeBlobFile(path, &scan);
   return scan;
 }
 

@@ -35,14 +35,6 @@ inline constexpr uint64_t kBlobRecordHeaderBytes = 32;
 // that of a blob file.
 uint64_t BlobFileNumber(std::string_view name);
 
-// Holds what the header and the footer of a blob file say. If they are damaged, RocksDB reads
-// nothing of the file.
-struct BlobFileFrame {
-  uint32_t family_id = 0;
-  uint64_t values = 0;
-};
-StatusOr<BlobFileFrame> ReadBlobFileFrame(const std::string& path);
-
 struct BlobFileScan {
   uint32_t family_id = 0;
   uint64_t values = 0;   // intact records
