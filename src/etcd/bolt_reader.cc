@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <vector>
+#include "common/coding.h"
 #include "etcd/bolt_format.h"
 
 namespace raftkv::etcd {
@@ -20,11 +21,10 @@ constexpr size_t kBucketsMax = 1000;
 // `bytes` must be long enough.
 template <typename Unsigned>
 Unsigned Load(std::string_view bytes, size_t at) {
-  uint64_t value = 0;
-  for (size_t i = sizeof(Unsigned); i > 0; --i) {
-    value = value << 8 | static_cast<uint8_t>(bytes[at + i - 1]);
-  }
-  return static_cast<Unsigned>(value);
+  Unsigned value = 0;
+  bytes.remove_prefix(at);
+  ConsumeFixed<std::endian::little>(&bytes, &value);
+  return value;
 }
 
 struct Meta {

@@ -18,15 +18,24 @@ rocksdb::FileSystem& FileSystemOf(rocksdb::Env* env) {
   return *(env != nullptr ? env : rocksdb::Env::Default())->GetFileSystem();
 }
 
-Status SyncFile(const std::string& path, rocksdb::FileSystem* fs) {
-  std::unique_ptr<rocksdb::FSWritableFile> file;
+rocksdb::FileOptions PlainWrites() {
   rocksdb::FileOptions options;
   options.use_mmap_writes = false;
-  rocksdb::IOStatus status = fs->ReopenWritableFile(path, options, &file, nullptr);
-  if (!status.ok()) return FromRocksDb(status, "cannot open " + path + " to sync it");
-  status = file->Fsync(rocksdb::IOOptions(), nullptr);
+  return options;
+}
+
+// Closes the file even if the sync fails.
+rocksdb::IOStatus SyncAndClose(rocksdb::FSWritableFile* file) {
+  const rocksdb::IOStatus synced = file->Fsync(rocksdb::IOOptions(), nullptr);
   const rocksdb::IOStatus closed = file->Close(rocksdb::IOOptions(), nullptr);
-  return FromRocksDb(status.ok() ? closed : status, "cannot sync " + path);
+  return synced.ok() ? closed : synced;
+}
+
+Status SyncFile(const std::string& path, rocksdb::FileSystem* fs) {
+  std::unique_ptr<rocksdb::FSWritableFile> file;
+  const rocksdb::IOStatus status = fs->ReopenWritableFile(path, PlainWrites(), &file, nullptr);
+  if (!status.ok()) return FromRocksDb(status, "cannot open " + path + " to sync it");
+  return FromRocksDb(SyncAndClose(file.get()), "cannot sync " + path);
 }
 
 // Without "." and "..".
@@ -46,16 +55,14 @@ StatusOr<bool> IsDirectory(const std::string& path, rocksdb::FileSystem* fs) {
   return is_directory;
 }
 
-Status RemoveDirectory(const std::string& path, rocksdb::FileSystem* fs) {
+Status RemoveEntry(const std::string& path, rocksdb::FileSystem* fs) {
+  RAFTKV_ASSIGN_OR_RETURN(const bool is_directory, IsDirectory(path, fs));
+  if (!is_directory)
+    return FromRocksDb(fs->DeleteFile(path, rocksdb::IOOptions(), nullptr),
+                       "cannot remove " + path);
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<std::string> names, List(path, fs));
-  for (const std::string& name : names) {
-    const std::string entry = path + "/" + name;
-    RAFTKV_ASSIGN_OR_RETURN(const bool is_directory, IsDirectory(entry, fs));
-    RAFTKV_RETURN_IF_ERROR(is_directory
-                               ? RemoveDirectory(entry, fs)
-                               : FromRocksDb(fs->DeleteFile(entry, rocksdb::IOOptions(), nullptr),
-                                             "cannot remove " + entry));
-  }
+  const std::string prefix = path + "/";
+  for (const std::string& name : names) RAFTKV_RETURN_IF_ERROR(RemoveEntry(prefix + name, fs));
   return FromRocksDb(fs->DeleteDir(path, rocksdb::IOOptions(), nullptr), "cannot remove " + path);
 }
 
@@ -84,10 +91,7 @@ Status SyncTree(const std::string& path, rocksdb::Env* env) {
 Status RemoveTree(const std::string& path, rocksdb::Env* env) {
   rocksdb::FileSystem& fs = FileSystemOf(env);
   const rocksdb::IOStatus exists = fs.FileExists(path, rocksdb::IOOptions(), nullptr);
-  if (exists.IsNotFound()) return Status::Ok();
-  RAFTKV_ASSIGN_OR_RETURN(const bool is_directory, IsDirectory(path, &fs));
-  if (is_directory) return RemoveDirectory(path, &fs);
-  return FromRocksDb(fs.DeleteFile(path, rocksdb::IOOptions(), nullptr), "cannot remove " + path);
+  return exists.IsNotFound() ? Status::Ok() : RemoveEntry(path, &fs);
 }
 
 Status EmptyFile(const std::string& path, rocksdb::Env* env) {
@@ -95,14 +99,10 @@ Status EmptyFile(const std::string& path, rocksdb::Env* env) {
   const rocksdb::IOStatus exists = fs.FileExists(path, rocksdb::IOOptions(), nullptr);
   if (exists.IsNotFound()) return Status::Ok();
   // Opening it anew is how RocksDB's file systems cut a file; the POSIX one has no Truncate.
-  rocksdb::FileOptions options;
-  options.use_mmap_writes = false;
   std::unique_ptr<rocksdb::FSWritableFile> file;
-  rocksdb::IOStatus status = fs.NewWritableFile(path, options, &file, nullptr);
+  const rocksdb::IOStatus status = fs.NewWritableFile(path, PlainWrites(), &file, nullptr);
   if (!status.ok()) return FromRocksDb(status, "cannot empty " + path);
-  status = file->Fsync(rocksdb::IOOptions(), nullptr);
-  const rocksdb::IOStatus closed = file->Close(rocksdb::IOOptions(), nullptr);
-  return FromRocksDb(status.ok() ? closed : status, "cannot sync " + path);
+  return FromRocksDb(SyncAndClose(file.get()), "cannot sync " + path);
 }
 
 Status MakeDirectories(const std::string& path) {
@@ -121,15 +121,12 @@ Status MakeDirectories(const std::string& path) {
 Status ReplaceFile(const std::string& path, std::string_view bytes, rocksdb::Env* env) {
   rocksdb::FileSystem& fs = FileSystemOf(env);
   const std::string beside = path + ".new";
-  rocksdb::FileOptions options;
-  options.use_mmap_writes = false;
   std::unique_ptr<rocksdb::FSWritableFile> file;
-  rocksdb::IOStatus status = fs.NewWritableFile(beside, options, &file, nullptr);
+  rocksdb::IOStatus status = fs.NewWritableFile(beside, PlainWrites(), &file, nullptr);
   if (!status.ok()) return FromRocksDb(status, "cannot make " + beside);
   status = file->Append(rocksdb::Slice(bytes.data(), bytes.size()), rocksdb::IOOptions(), nullptr);
-  if (status.ok()) status = file->Fsync(rocksdb::IOOptions(), nullptr);
-  const rocksdb::IOStatus closed = file->Close(rocksdb::IOOptions(), nullptr);
-  RAFTKV_RETURN_IF_ERROR(FromRocksDb(status.ok() ? closed : status, "cannot write " + beside));
+  if (status.ok()) status = SyncAndClose(file.get());
+  RAFTKV_RETURN_IF_ERROR(FromRocksDb(status, "cannot write " + beside));
   RAFTKV_RETURN_IF_ERROR(FromRocksDb(fs.RenameFile(beside, path, rocksdb::IOOptions(), nullptr),
                                      "cannot rename " + beside));
   return SyncDirectory(std::filesystem::path(path).parent_path(), env);

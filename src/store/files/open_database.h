@@ -13,20 +13,7 @@ namespace raftkv::store {
 #if ROCKSDB_MAJOR >= 10
 inline std::unique_ptr<rocksdb::DB>* OpenInto(std::unique_ptr<rocksdb::DB>* db) { return db; }
 #else
-class OpenInto {
- public:
-  explicit OpenInto(std::unique_ptr<rocksdb::DB>* db) : db_(db) {}
-  ~OpenInto() { db_->reset(opened_); }
-  OpenInto(const OpenInto&) = delete;
-  OpenInto& operator=(const OpenInto&) = delete;
-
-  // NOLINTNEXTLINE(google-explicit-constructor): it stands in for that pointer
-  operator rocksdb::DB**() { return &opened_; }
-
- private:
-  std::unique_ptr<rocksdb::DB>* db_;
-  rocksdb::DB* opened_ = nullptr;
-};
+inline auto OpenInto(std::unique_ptr<rocksdb::DB>* db) { return std::out_ptr(*db); }
 #endif
 
 }  // namespace raftkv::store
