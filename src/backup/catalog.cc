@@ -65,11 +65,11 @@ std::vector<MarkName> ParseMarkNames(const std::vector<StoredFile>& files) {
   return names;
 }
 
-template <typename Content>
-StatusOr<Content> ReadDecoded(Place* place, const std::string& path,
-                              StatusOr<Content> (*decode)(std::string_view)) {
-  const StatusOr<std::string> bytes = ReadWhole(place, path, kMarkBytesMax);
-  StatusOr<Content> content = bytes.ok() ? decode(*bytes) : bytes.status();
+template <typename Decode>
+auto ReadDecoded(Place* place, const std::string& path, size_t bytes_max, const Decode& decode)
+    -> decltype(decode(std::string_view())) {
+  const StatusOr<std::string> bytes = ReadWhole(place, path, bytes_max);
+  auto content = bytes.ok() ? decode(*bytes) : bytes.status();
   if (!content.ok()) return AboutFile(*place, path, content.status());
   return content;
 }
@@ -83,7 +83,8 @@ Status TakeNewestMark(Place* place, Series* series) {
   series->mark_name = names.empty() ? MarkName() : names.front();
   series->latest_fault = AboutFile(*place, MarksFolder(series->name), {Code::kNotFound, ""});
   for (size_t i = 0; i < std::min(names.size(), kMarksKept) && !series->is_locked(); ++i) {
-    StatusOr<Mark> mark = ReadDecoded(place, names[i].Path(series->name), DecodeMark);
+    StatusOr<Mark> mark =
+        ReadDecoded(place, names[i].Path(series->name), kMarkBytesMax, DecodeMark);
     if (!mark.ok() && !IsFaultOfFile(mark.status())) return mark.status();
     if (i == 0) series->latest_fault = mark.status();
     if (!mark.ok()) continue;
@@ -98,7 +99,7 @@ Status TakeNewestMark(Place* place, Series* series) {
 
 // A series that was begun in format 1 has marks too, if a later version has written to it.
 Status TakeLatestOfFormat1(Place* place, Series* series) {
-  StatusOr<Latest> old = ReadDecoded(place, LatestPath(series->name), DecodeLatest);
+  StatusOr<Latest> old = ReadDecoded(place, LatestPath(series->name), kMarkBytesMax, DecodeLatest);
   if (!old.ok() && !IsFaultOfFile(old.status())) return old.status();
   if (!old.ok()) {
     const bool tells_more = series->mark_name.number == 0 && old.status().code() != Code::kNotFound;
@@ -151,11 +152,8 @@ StatusOr<std::vector<ChangesFile>> ListChanges(Place* place, const std::string& 
 }
 
 StatusOr<Changes> ReadChanges(Place* place, const std::string& series, const ChangesFile& file) {
-  const std::string path = file.Path(series);
-  const StatusOr<std::string> bytes = ReadWhole(place, path, kChangesFileBytesMax);
-  StatusOr<Changes> changes = bytes.ok() ? DecodeChanges(file, *bytes) : bytes.status();
-  if (!changes.ok()) return AboutFile(*place, path, changes.status());
-  return changes;
+  return ReadDecoded(place, file.Path(series), kChangesFileBytesMax,
+                     [&file](std::string_view bytes) { return DecodeChanges(file, bytes); });
 }
 
 StatusOr<std::vector<MarkName>> ListMarks(Place* place, const std::string& series) {
@@ -191,10 +189,12 @@ std::string Describe(const Moment& moment) {
 
 bool Series::is_locked() const { return IsLocked(latest_fault); }
 
+int64_t Series::BeganMs() const { return ParseSeriesName(name).value_or(SeriesName()).began_ms; }
+
 int64_t Series::LastTimeMs() const {
   if (latest) return latest->time_ms();
-  return std::max({mark_name.time_ms, ParseSeriesName(name).value_or(SeriesName()).began_ms,
-                   copies.empty() ? 0 : MomentOf(copies.back()).time_ms});
+  return std::max(
+      {mark_name.time_ms, BeganMs(), copies.empty() ? 0 : MomentOf(copies.back()).time_ms});
 }
 
 bool Series::Supersedes(const Series& other) const {

@@ -57,6 +57,7 @@ struct Series {
   bool HasOrHadCopy() const { return !copies.empty() || (latest && !latest->newest_copy.empty()); }
   // Returns whether it can't be read although nothing is lost: it has another key, or was archived.
   bool is_locked() const;
+  int64_t BeganMs() const;  // as its name says
   // Returns the latest time of day at which it is known to have been written.
   int64_t LastTimeMs() const;
   // Returns whether `other` has not been written since the owner of this series first saw it.

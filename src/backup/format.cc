@@ -102,18 +102,7 @@ bool ConsumeSigned(std::string_view* in, int64_t* number) {
   return is_valid;
 }
 
-// These two handle the fields that format 1 has too.
-std::string BodyOfLatest(const Latest& latest) {
-  std::string body;
-  AppendLengthPrefixed(&body, latest.calendar.Encode());
-  AppendVarint(&body, latest.last_file.first.value());
-  AppendVarint(&body, latest.last_file.last.value());
-  AppendLengthPrefixed(&body, latest.newest_copy);
-  AppendVarint(&body, static_cast<uint64_t>(latest.revision));
-  AppendVarint(&body, latest.clock_ms);
-  return body;
-}
-
+// Reads the fields that format 1 has too.
 bool ConsumeLatest(std::string_view* in, Latest* latest) {
   uint64_t first = 0;
   uint64_t last = 0;
@@ -304,7 +293,13 @@ std::set<std::string> PeerUrlsOf(const Membership& membership) {
 }
 
 std::string EncodeMark(const Mark& mark) {
-  std::string body = BodyOfLatest(mark.latest);
+  std::string body;
+  AppendLengthPrefixed(&body, mark.latest.calendar.Encode());
+  AppendVarint(&body, mark.latest.last_file.first.value());
+  AppendVarint(&body, mark.latest.last_file.last.value());
+  AppendLengthPrefixed(&body, mark.latest.newest_copy);
+  AppendVarint(&body, static_cast<uint64_t>(mark.latest.revision));
+  AppendVarint(&body, mark.latest.clock_ms);
   AppendVarint(&body, mark.latest.copy_bytes);
   AppendVarint(&body, static_cast<uint64_t>(mark.latest.read_back_ms));
   AppendVarint(&body, mark.latest.quiet_ms);

@@ -30,10 +30,6 @@ std::optional<store::AppliedNote> FirstNoteOnlyIn(const Series& series, const Se
   return std::nullopt;
 }
 
-int64_t BeganMs(const Series& series) {
-  return ParseSeriesName(series.name).value_or(SeriesName()).began_ms;
-}
-
 bool HasAncestor(const Series& series, HistoryId id, ClusterId cluster) {
   return std::ranges::any_of(series.label.history.ancestors, [&](const HistoryBranch& branch) {
     return branch.id == id && branch.cluster == cluster;
@@ -73,7 +69,7 @@ bool IsAncestor(const Series& earlier, const Series& later) {
   if (!HaveSameFirstNote(earlier, later)) return false;
   if (earlier.id().none()) {
     // Older versions did not record their restores, which always changed the cluster id.
-    return (earlier.cluster != later.cluster && BeganMs(earlier) <= BeganMs(later)) ||
+    return (earlier.cluster != later.cluster && earlier.BeganMs() <= later.BeganMs()) ||
            BranchesWithinCluster(earlier) < BranchesWithinCluster(later);
   }
   // `later` was restored to a moment at which `earlier` had no id yet.
@@ -109,12 +105,12 @@ bool MayBeNewer(const Series& unreadable, const Series& other) {
   // A restore may have changed the id. But a series that ran beside `other` is a stranger's.
   if (!HasOrHadClusterId(other, unreadable.cluster)) {
     constexpr int64_t kRoundingMs = 1000;
-    return BeganMs(unreadable) + kRoundingMs > other.LastTimeMs();
+    return unreadable.BeganMs() + kRoundingMs > other.LastTimeMs();
   }
   if (unreadable.LastTimeMs() >= other.LastTimeMs()) return true;
   // The names of format 1 don't tell when a series ended.
   return unreadable.mark_name.number == 0 && other.mark_name.number == 0 &&
-         (BeganMs(unreadable) >= BeganMs(other) ||
+         (unreadable.BeganMs() >= other.BeganMs() ||
           (unreadable.cluster == other.cluster && unreadable.end() > other.end()));
 }
 
@@ -129,7 +125,7 @@ bool MayBeHalfCopied(const Series& series, const Series* newest) {
   if (label.known.contains(series.name) || label.inherited.contains(series.name)) return false;
   const bool is_stranger = !series.calendar.empty() && !HaveSameFirstNote(series, *newest) &&
                            !HasOrHadClusterId(*newest, series.cluster);
-  return !is_stranger && (!label.owner.empty() || BeganMs(series) >= BeganMs(*newest));
+  return !is_stranger && (!label.owner.empty() || series.BeganMs() >= newest->BeganMs());
 }
 
 bool WasLeftUnasked(const Series& other, const Series& own) {

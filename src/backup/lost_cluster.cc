@@ -47,17 +47,11 @@ SeriesList WithRelatives(const std::vector<Series>& all, const SeriesList& some)
 
 bool HasUnknownOwner(const Series& series) { return series.label.peer_urls.empty(); }
 
-int64_t NamedMs(const Series* series) {
-  return ParseSeriesName(series->name).value_or(SeriesName()).began_ms;
-}
-
-int64_t WrittenMs(const Series* series) { return series->LastTimeMs(); }
-
 // The time decides only among series of which none has replaced another.
 const Series* NewestOf(const SeriesList& some) {
   return std::ranges::max(some, {}, [&some](const Series* series) {
     const auto replaces = [series](const Series* other) { return other->Supersedes(*series); };
-    return std::pair(std::ranges::none_of(some, replaces), WrittenMs(series));
+    return std::pair(std::ranges::none_of(some, replaces), series->LastTimeMs());
   });
 }
 
@@ -120,9 +114,10 @@ std::string DoubtAbout(const Series& series, const Series* newest, const LostClu
   if (!series.latest || HasUnknownOwner(series)) {
     if (!series.HasOrHadCopy() && !series.is_locked()) return "";
     // Not even the cluster id in its name rules it out, because that changes with the members.
-    const bool is_older = newest != nullptr && !MayBeNewer(series, *newest) &&
-                          (NamedMs(&series) < NamedMs(newest) ||
-                           (series.mark_name.number > 0 && WrittenMs(&series) < WrittenMs(newest)));
+    const bool is_older =
+        newest != nullptr && !MayBeNewer(series, *newest) &&
+        (series.BeganMs() < newest->BeganMs() ||
+         (series.mark_name.number > 0 && series.LastTimeMs() < newest->LastTimeMs()));
     return is_older
                ? ""
                : DescribeSeries(series) + ". Check --backup-key-file and --backup-old-key-file";
@@ -132,7 +127,7 @@ std::string DoubtAbout(const Series& series, const Series* newest, const LostClu
       newest == nullptr
           ? series.latest->revision > 1 || RanHere(series, lost)
           : (RanHere(series, lost) || AreRelated(series, *newest)) &&
-                (series.Supersedes(*newest) || WrittenMs(&series) > WrittenMs(newest)) &&
+                (series.Supersedes(*newest) || series.LastTimeMs() > newest->LastTimeMs()) &&
                 (!newest->latest || series.latest->revision > newest->latest->revision);
   return has_more ? "series " + series.name +
                         ", which can't be restored, because its first full copy was never finished"
@@ -141,7 +136,7 @@ std::string DoubtAbout(const Series& series, const Series* newest, const LostClu
 
 Status CheckNothingIsHidden(const std::vector<Series>& every, const SeriesList& chosen,
                             const Series* newest, const LostCluster& lost) {
-  if (newest != nullptr && (lost.to != PastPoint() || lost.history == newest->name))
+  if (newest != nullptr && (!lost.to.is_newest() || lost.history == newest->name))
     return Status::Ok();
   for (const Series& series : every) {
     const std::string doubt = DoubtAbout(series, newest, lost);
@@ -162,7 +157,7 @@ Status CheckNotRestoredBefore(const std::vector<Series>& all, const Series& sour
                               const PastPoint& to, ClusterId cluster) {
   for (const Series& later : all) {
     if (!IsAncestor(source, later) ||
-        (WrittenMs(&later) < WrittenMs(&source) && !later.Supersedes(source)) ||
+        (later.LastTimeMs() < source.LastTimeMs() && !later.Supersedes(source)) ||
         (HaveOtherOwners(source, later) && source.label.known.contains(later.name)) ||
         (!SharePeerUrl(source, later) && !HasOrHadClusterId(later, cluster)))
       continue;
@@ -171,7 +166,7 @@ Status CheckNotRestoredBefore(const std::vector<Series>& all, const Series& sour
     const auto branch = std::ranges::find_if(ancestors, [&source](const HistoryBranch& each) {
       return each.cluster == source.cluster && (each.id.none() || each.id == source.id());
     });
-    if (to != PastPoint() && branch != ancestors.end() && branch->position.index != index) continue;
+    if (!to.is_newest() && branch != ancestors.end() && branch->position.index != index) continue;
     return ErrInDoubt(
         "this history was restored before, and the cluster has gone on since: " +
         DescribeSeries(later) +
@@ -193,7 +188,7 @@ StatusOr<LostBackup> FindLostBackup(Place* place, const LostCluster& lost) {
   const Series* const newest = chosen.empty() ? nullptr : NewestOf(chosen);
   RAFTKV_RETURN_IF_ERROR(CheckNothingIsHidden(every, chosen, newest, lost));
   if (newest == nullptr) {
-    if (lost.to == PastPoint()) return LostBackup();
+    if (lost.to.is_newest()) return LostBackup();
     return ErrInDoubt("--restore-to is set, but " + place->name() +
                       " has no backup of this cluster");
   }
@@ -204,9 +199,9 @@ StatusOr<LostBackup> FindLostBackup(Place* place, const LostCluster& lost) {
   for (const Series* series : chosen) found.series.insert(series->name);
   for (const Series* series : WithRelatives(every, chosen)) {
     if (!found.series.contains(series->name) && !RanHere(*series, lost)) continue;
-    found.version += fmt::format(" {}@{}", series->name, WrittenMs(series));
-    if (WrittenMs(series) < found.written_ms) continue;
-    found.written_ms = WrittenMs(series);
+    found.version += fmt::format(" {}@{}", series->name, series->LastTimeMs());
+    if (series->LastTimeMs() < found.written_ms) continue;
+    found.written_ms = series->LastTimeMs();
     found.pause_ms = place->is_bucket() ? kIdlePauseMaxMs : 0;
     if (series->latest) found.pause_ms = static_cast<int64_t>(series->latest->quiet_ms);
   }

@@ -60,7 +60,6 @@ struct ShipperOptions {
   uint64_t changes_bytes_min = 256 << 20;
   // While nothing changes, rounds use the place only this often. 0: every round uses it.
   uint64_t quiet_ms = 0;
-  bool has_old_keys = false;  // so a file that can be read may not have the present key
 };
 
 // All functions that return a Status may wait for the place. Not thread-safe.
@@ -98,7 +97,7 @@ class Shipper {
   void OnCopyWritten();
   // Returns whether a listing since the last call has lacked a file, or shown it with another size.
   bool TakeSuspicion() { return std::exchange(is_suspicious_, false); }
-  uint64_t bytes_written() const { return bytes_written_; }
+  uint64_t TakeBytesWritten() { return std::exchange(bytes_written_, 0); }
   // Returns the series that this log would have continued, but for their key.
   const std::set<std::string>& predecessors() const { return predecessors_; }
 

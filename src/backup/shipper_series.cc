@@ -91,7 +91,7 @@ StatusOr<bool> Shipper::IsStillThere(const std::string& series) {
 
 // A series has one key, so that an old key is needed only for the moments before it was replaced.
 bool Shipper::HasOwnKey(const Label& label) const {
-  return label.key_id ? label.key_id == place_->key_id() : !options_.has_old_keys;
+  return label.key_id ? label.key_id == place_->key_id() : !place_->has_old_keys();
 }
 
 // Which member leads must not decide the key.

@@ -41,8 +41,7 @@ ContinuousBackup::ContinuousBackup(const ServerOptions& options, uint64_t file_b
       shipper_({.cluster = member->identity().cluster_id,
                 .full_every_ms = options.backup.full_every_ms,
                 .file_bytes = file_bytes,
-                .quiet_ms = pace_.quiet_ms,
-                .has_old_keys = place_.has_old_keys()},
+                .quiet_ms = pace_.quiet_ms},
                &place_, this),
       planner_(pace_),
       caretaker_({options.backup.retention_ms, options.backup.check_every_ms, pace_.grace_ms},
@@ -305,8 +304,7 @@ Status ContinuousBackup::Round(Marking marking) {
 
 void ContinuousBackup::NoteShipped() {
   progress_.SetShipped(shipper_.series(), shipper_.end(), !shipper_.copies().empty());
-  const uint64_t written = shipper_.bytes_written();
-  progress_.AddWritten(written - std::exchange(bytes_counted_, written), /*copies=*/0);
+  progress_.AddWritten(shipper_.TakeBytesWritten(), /*copies=*/0);
 }
 
 void ContinuousBackup::NoteRestorable(const backup::Latest& latest, Clock::time_point at) {

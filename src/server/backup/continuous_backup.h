@@ -177,7 +177,6 @@ class ContinuousBackup final : private backup::ShipperSource {
   Clock::time_point next_trial_;
   Clock::time_point next_retrial_;
   uint64_t bytes_applied_at_shipping_ = 0;
-  uint64_t bytes_counted_ = 0;
   std::optional<Clock::time_point> first_pass_;
   std::optional<Clock::time_point> hand_over_at_;
   uint32_t hand_overs_ = 0;
