@@ -35,6 +35,9 @@ inline constexpr uint64_t kRoomyLimitBytes = uint64_t{1536} << 20;
 // Tools and tests that don't measure their machine assume this much.
 inline constexpr uint64_t kUsualMachineBytes = uint64_t{16} << 30;
 
+// Returns the smallest limit that has room for stored keys of this weight (store/engine/long_keys.h).
+constexpr uint64_t LimitForLongKeys(uint64_t weight) { return weight / 3 * 4; }
+
 // Plans for the flag's limit, or else for the system's. Sizes that flags have set are kept.
 MemoryPlan PlanMemory(const MemoryFlags& flags, uint64_t system_limit_bytes,
                       uint64_t lasting_bytes = 0);

@@ -12,6 +12,7 @@
 #include "common/coding.h"
 #include "common/events/events.h"
 #include "common/log.h"
+#include "common/machine/memory_plan.h"
 #include "common/random_id.h"
 #include "common/stop.h"
 #include "datadir/markers.h"
@@ -20,7 +21,6 @@
 #include "etcd/file_stamps.h"
 #include "etcd/origin.h"
 #include "etcd/v2_store.h"
-#include "server/admission/rooms/memory_budget.h"
 #include "server/node/node_directory.h"
 #include "server/process/systemd.h"
 #include "store/files/engine_files.h"
@@ -266,7 +266,7 @@ class Takeover {
 
   // Converting too many long keys would exceed the memory limit, and kill the node at each start.
   Status CheckRoomForKeys(const etcd::Database::Facts& facts) const {
-    const uint64_t needed = MemoryBudget::LimitForLongKeys(facts.long_key_weight);
+    const uint64_t needed = LimitForLongKeys(facts.long_key_weight);
     if (needed <= options_.FirstMemoryPlan().limit_bytes) return Status::Ok();
     return {Code::kFailedPrecondition,
             "etcd's data has so many versions of keys of 8 KiB or more that it needs a memory "

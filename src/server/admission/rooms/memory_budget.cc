@@ -1,5 +1,7 @@
 #include "server/admission/rooms/memory_budget.h"
 
+#include "common/machine/memory_plan.h"
+
 namespace raftkv {
 
 void MemoryBudget::SetLimit(uint64_t limit_bytes, uint64_t cache_bytes, uint64_t lasting_bytes) {

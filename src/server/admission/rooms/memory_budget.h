@@ -107,9 +107,6 @@ class MemoryBudget {
   // Returns the most that leases, users or tokens may take.
   uint64_t LastingShare(Use use) const { return limit_bytes_ / (use == kLeases ? 4 : 8); }
 
-  // Returns the smallest limit that has room for stored keys of this weight.
-  static uint64_t LimitForLongKeys(uint64_t weight) { return weight / 3 * 4; }
-
   // Every part that can refuse a client has the budget, so it also keeps the record of refusals.
   Refusals& refusals() const { return refusals_; }
   static Limit LimitOf(Use use);

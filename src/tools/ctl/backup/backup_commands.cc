@@ -20,6 +20,7 @@
 #include "tools/ctl/backup/cluster_comparison.h"
 #include "tools/ctl/backup/own_series.h"
 #include "tools/ctl/call.h"
+#include "tools/support/backup_file.h"
 #include "tools/support/history_json.h"
 #include "tools/support/output_file.h"
 #include "tools/support/progress.h"
@@ -166,6 +167,7 @@ StatusOr<std::string> RestoreToDirectory(const Output& output, BackupSourceFlags
     RAFTKV_ASSIGN_OR_RETURN(moment, WithRebuiltState(output, source, target, restore));
     return Status::Ok();
   }));
+  *output.err << NoteOnLongKeys(options.engine);
   std::string text = "restored revision " + std::to_string(moment.revision) + ", last changed " +
                      FormatMoment(moment.time_ms) + ", into " + data_dir + "; ";
   // "1h ago" and "the newest" mean something else a minute later.
