@@ -16,12 +16,16 @@
 #include <string_view>
 #include <utility>
 
+#include <fmt/core.h>
+
 #include "common/check.h"
 #include "common/files/new_file.h"
 #include "tools/support/progress.h"
 
 namespace raftkv::tools::dump {
 namespace {
+
+constexpr int kCrashSignals[] = {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL};
 
 // The child's report, for its crash handler.
 Report* g_report = nullptr;
@@ -42,28 +46,22 @@ void OnCrash(int signal_number) {
   raise(signal_number);
 }
 
-[[noreturn]] void BeChild(const Output& output, ReportState* state, int stderr_fd,
-                          const std::function<int(Report*)>& work) {
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  dup2(stderr_fd, STDERR_FILENO);
-  close(stderr_fd);
-  int code = kExitCouldNotRun;
-  {
-    Report report(output, state);
-    g_report = &report;
-    for (const int crash : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) signal(crash, OnCrash);
-    code = work(&report);
-    // A command that could not run prints no empty JSON document, but closes one that it has begun.
-    if (code != kExitCouldNotRun || report.begun()) report.Finish();
-    if (!report.Flush()) {
-      std::fprintf(stderr, "raftkv-dump: the output could not be written: %s\n",
-                   std::strerror(errno));
-      code = kExitCouldNotRun;
-    }
-    g_report = nullptr;
+int RunWithReport(const Output& output, ReportState* state,
+                  const std::function<int(Report*)>& work) {
+  Report report(output, state);
+  g_report = &report;
+  for (const int crash : kCrashSignals) signal(crash, OnCrash);
+  int code = work(&report);
+  // A command that could not run prints no empty JSON document, but closes one that it has begun.
+  if (code != kExitCouldNotRun || report.begun()) report.Finish();
+  if (!report.Flush()) {
+    std::fprintf(stderr, "raftkv-dump: the output could not be written: %s\n",
+                 std::strerror(errno));
+    code = kExitCouldNotRun;
   }
+  g_report = nullptr;
   std::fflush(stderr);
-  _exit(code);
+  return code;
 }
 
 // Reads what the child writes to standard error until it closes it, and passes it on if wanted;
@@ -131,13 +129,6 @@ bool WasStopped(int signal_number) {
          signal_number == SIGPIPE;
 }
 
-int WaitFor(pid_t child) {
-  int status = 0;
-  while (waitpid(child, &status, 0) < 0 && errno == EINTR) {
-  }
-  return status;
-}
-
 // Memory that this process and its children share.
 class SharedState {
  public:
@@ -157,88 +148,103 @@ class SharedState {
   void* const memory_;
 };
 
-std::string CrashText(int status, const std::string& last_words) {
-  return std::string("reading the directory ended in a crash (") + strsignal(WTERMSIG(status)) +
-         "): " + (last_words.empty() ? "no message" : last_words);
-}
+struct ChildEnd {
+  int status = 0;          // as waitpid gives it
+  std::string last_words;  // its last line on standard error
 
-[[noreturn]] void BeCalled(int out_fd, int stderr_fd,
-                           const std::function<StatusOr<std::string>()>& work) {
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  dup2(stderr_fd, STDERR_FILENO);
-  // The crash is for the caller to report, and what its parent has buffered is not ours to write.
-  for (const int crash : {SIGABRT, SIGSEGV, SIGBUS, SIGFPE, SIGILL}) signal(crash, SIG_DFL);
-  const StatusOr<std::string> result = work();
-  const int code = result.ok() ? 0 : static_cast<int>(result.status().code());
-  const std::string& bytes = result.ok() ? *result : result.status().message();
-  _exit(WriteAll(out_fd, bytes) ? code : static_cast<int>(Code::kIoError));
-}
+  std::string CrashText() const {
+    return fmt::format("reading the directory ended in a crash ({}): {}",
+                       strsignal(WTERMSIG(status)), last_words.empty() ? "no message" : last_words);
+  }
+};
 
-}  // namespace
-
-int RunInChild(Output output, const std::function<int(Report*)>& work) {
+// Runs `work` in a child, which exits with its result, and waits for that.
+StatusOr<ChildEnd> ForkAndWait(bool passes_on_stderr, const std::function<int()>& work) {
   int pipe_fds[2];
-  std::fflush(nullptr);
-  if (pipe(pipe_fds) != 0) {
-    std::fprintf(stderr, "raftkv-dump: no pipe: %s\n", std::strerror(errno));
-    return kExitCouldNotRun;
-  }
-  SharedState state;
-  const SignalsPassedOn signals;
-  const pid_t child = fork();
-  if (child == 0) {
-    signals.Restore();
-    close(pipe_fds[0]);
-    BeChild(output, state.get(), pipe_fds[1], work);
-  }
-  g_child = child;
-  close(pipe_fds[1]);
-  int code = kExitCouldNotRun;
-  if (child < 0) {
-    std::fprintf(stderr, "raftkv-dump: can't fork: %s\n", std::strerror(errno));
-  } else {
-    const std::string last_words = LastLine(pipe_fds[0], /*pass_on=*/true);
-    const int status = WaitFor(child);
-    if (WIFEXITED(status)) {
-      code = WEXITSTATUS(status);
-    } else if (!WasStopped(WTERMSIG(status))) {
-      Report report(output, state.get());
-      report.Problem(CrashText(status, last_words));
-      report.Finish();
-      code = kExitProblems;
-    }
-  }
-  close(pipe_fds[0]);
-  g_child = 0;
-  return code;
-}
-
-StatusOr<std::string> CallInChild(const std::function<StatusOr<std::string>()>& work) {
-  // The result goes through a file in memory, so that there is one pipe to wait for.
-  const int result_fd = memfd_create("raftkv-dump", MFD_CLOEXEC);
-  int pipe_fds[2];
-  if (result_fd < 0 || pipe2(pipe_fds, O_CLOEXEC) != 0) {
+  if (pipe2(pipe_fds, O_CLOEXEC) != 0) {
     return Status(Code::kIoError, std::string("no pipe: ") + std::strerror(errno));
   }
   std::fflush(nullptr);
   const pid_t child = fork();
   if (child == 0) {
-    close(pipe_fds[0]);
-    BeCalled(result_fd, pipe_fds[1], work);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    dup2(pipe_fds[1], STDERR_FILENO);
+    for (const int fd : pipe_fds) close(fd);
+    _exit(work());
   }
+  const Status forked = child < 0 ? SystemError("fork") : Status::Ok();
+  g_child = child;
   close(pipe_fds[1]);
-  const Status failed = child < 0 ? SystemError("fork") : Status::Ok();
-  const std::string last_words = LastLine(pipe_fds[0], /*pass_on=*/false);
+  ChildEnd end{.last_words = LastLine(pipe_fds[0], passes_on_stderr)};
   close(pipe_fds[0]);
-  const int status = child < 0 ? 0 : WaitFor(child);
-  const std::string result = ReadAll(result_fd);
-  close(result_fd);
-  if (!failed.ok()) return failed;
-  if (WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL)
+  RAFTKV_RETURN_IF_ERROR(forked);
+  while (waitpid(child, &end.status, 0) < 0 && errno == EINTR) {
+  }
+  g_child = 0;
+  return end;
+}
+
+}  // namespace
+
+int RunInChild(Output output, const std::function<int(Report*)>& work) {
+  SharedState state;
+  const SignalsPassedOn signals;
+  const StatusOr<ChildEnd> end = ForkAndWait(/*passes_on_stderr=*/true, [&] {
+    signals.Restore();
+    return RunWithReport(output, state.get(), work);
+  });
+  if (!end.ok()) {
+    std::fprintf(stderr, "raftkv-dump: %s\n", end.status().message().c_str());
+    return kExitCouldNotRun;
+  }
+  if (WIFEXITED(end->status)) return WEXITSTATUS(end->status);
+  if (WasStopped(WTERMSIG(end->status))) return kExitCouldNotRun;
+  Report report(output, state.get());
+  report.Problem(end->CrashText());
+  report.Finish();
+  return kExitProblems;
+}
+
+Status CollectFromChild(const std::function<Code(int fd)>& work, std::string* written) {
+  // The result goes through a file in memory, so that there is one pipe to wait for.
+  const int fd = memfd_create("raftkv-dump", MFD_CLOEXEC);
+  if (fd < 0) return Status(Code::kIoError, std::string("no memory file: ") + std::strerror(errno));
+  const StatusOr<ChildEnd> end = ForkAndWait(/*passes_on_stderr=*/false, [&] {
+    // The crash is for the caller to report, and what its parent has buffered is not ours to write.
+    for (const int crash : kCrashSignals) signal(crash, SIG_DFL);
+    return static_cast<int>(work(fd));
+  });
+  *written = ReadAll(fd);
+  close(fd);
+  RAFTKV_RETURN_IF_ERROR(end.status());
+  if (WIFSIGNALED(end->status) && WTERMSIG(end->status) == SIGKILL)
     return Status(Code::kUnavailable, "a child process was killed, perhaps for lack of memory");
-  if (!WIFEXITED(status)) return Status(Code::kCorruption, CrashText(status, last_words));
-  if (WEXITSTATUS(status) != 0) return Status(static_cast<Code>(WEXITSTATUS(status)), result);
-  return result;
+  if (!WIFEXITED(end->status)) return Status(Code::kCorruption, end->CrashText());
+  const auto code = static_cast<Code>(WEXITSTATUS(end->status));
+  return code == Code::kOk ? Status::Ok() : Status(code, *written);
+}
+
+StatusOr<std::string> CallInChild(const std::function<StatusOr<std::string>()>& work) {
+  const auto write_result = [&](int fd) {
+    const StatusOr<std::string> result = work();
+    const std::string& bytes = result.ok() ? *result : result.status().message();
+    return WriteAll(fd, bytes) ? result.status().code() : Code::kIoError;
+  };
+  std::string written;
+  RAFTKV_RETURN_IF_ERROR(CollectFromChild(write_result, &written));
+  return written;
+}
+
+// A message may name a file by any bytes, so the result does not travel as JSON text.
+StatusOr<Json> CallInChildForJson(const std::function<StatusOr<Json>()>& work) {
+  const auto pack = [&]() -> StatusOr<std::string> {
+    RAFTKV_ASSIGN_OR_RETURN(const Json json, work());
+    std::string bytes;
+    Json::to_cbor(json, bytes);
+    return bytes;
+  };
+  RAFTKV_ASSIGN_OR_RETURN(const std::string packed, CallInChild(pack));
+  return Json::from_cbor(packed);
 }
 
 }  // namespace raftkv::tools::dump

@@ -25,4 +25,11 @@ int RunInChild(Output output, const std::function<int(Report*)>& work);
 // the child would have none of the database's threads.
 StatusOr<std::string> CallInChild(const std::function<StatusOr<std::string>()>& work);
 
+// Works like CallInChild, for a result with several parts.
+StatusOr<Json> CallInChildForJson(const std::function<StatusOr<Json>()>& work);
+
+// Works like CallInChild, for work that writes to the file `fd` as it goes. `written` gets all of
+// that, even after a crash. If `work` fails, what it wrote is the error's message.
+Status CollectFromChild(const std::function<Code(int fd)>& work, std::string* written);
+
 }  // namespace raftkv::tools::dump

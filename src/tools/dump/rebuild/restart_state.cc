@@ -44,12 +44,12 @@ StatusOr<Json> CountServed(const RebuiltState& state, uint64_t replayed) {
               {"replayed", replayed}};
 }
 
-StatusOr<std::string> ReplayAndCount(const std::string& path, const ScratchDirectory& scratch) {
+StatusOr<Json> ReplayAndCount(const std::string& path, const ScratchDirectory& scratch) {
   RAFTKV_ASSIGN_OR_RETURN(const auto directory, NodeDirectory::Open(path));
   store::Engine* const stored = directory->engine();
   RAFTKV_ASSIGN_OR_RETURN(const LogBounds log, ReadLogBounds(stored, ReadLogMeta(stored)));
   RAFTKV_ASSIGN_OR_RETURN(const store::AppliedRecord flushed, ReadAppliedOrInitial(stored));
-  if (log.last <= flushed.position.index) return Json().dump();
+  if (log.last <= flushed.position.index) return Json();
   RAFTKV_RETURN_IF_ERROR(CheckRoomForCopy(*directory, scratch));
   const RebuildOptions options{.target = {Target::Kind::kCertain}};
   RAFTKV_ASSIGN_OR_RETURN(const auto state, RebuiltState::Make(*directory, scratch, options));
@@ -58,7 +58,7 @@ StatusOr<std::string> ReplayAndCount(const std::string& path, const ScratchDirec
     RAFTKV_RETURN_IF_ERROR(state->ApplyRest(*directory));
     RAFTKV_ASSIGN_OR_RETURN(restart["whole_log"], CountServed(*state, state->replayed()));
   }
-  return restart.dump();
+  return restart;
 }
 
 std::string ServedText(const Json& served) {
@@ -69,9 +69,7 @@ std::string ServedText(const Json& served) {
 }  // namespace
 
 StatusOr<Json> ForeseeRestart(const std::string& path, const ScratchDirectory& scratch) {
-  const auto work = [&] { return ReplayAndCount(path, scratch); };
-  RAFTKV_ASSIGN_OR_RETURN(const std::string found, CallInChild(work));
-  return Json::parse(found);
+  return CallInChildForJson([&] { return ReplayAndCount(path, scratch); });
 }
 
 void AppendRestart(const Json& restart, std::string* out) {
