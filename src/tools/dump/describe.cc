@@ -253,11 +253,6 @@ StatusOr<Json> DescribeBody(const store::Command& command, const DescribeOptions
   return Status(Code::kCorruption, "a command of an unknown type");
 }
 
-// The bytes behind base64 that this file wrote.
-std::string Decoded(const Json& json) {
-  return FromBase64(json.get_ref<const std::string&>()).value_or("");
-}
-
 std::string OpText(const Json& op);
 
 std::string OpsText(const Json& ops) {
@@ -289,14 +284,14 @@ std::string AuthText(const Json& op) {
     out += std::string(", ") + whose + " " + QuoteText(op[whose].get<std::string>());
   }
   if (op.contains("permission")) out += ", " + op["permission"].get<std::string>();
-  if (op.contains("key")) out += " " + QuoteText(Decoded(op["key"]));
-  if (op.contains("range_end")) out += " to " + QuoteText(Decoded(op["range_end"]));
+  if (op.contains("key")) out += " " + QuoteText(BytesOf(op["key"]));
+  if (op.contains("range_end")) out += " to " + QuoteText(BytesOf(op["range_end"]));
   return out;
 }
 
 std::string RuleText(const Json& op) {
   std::string out = op["change"].get<std::string>();
-  out += op.contains("prefix") ? " the quota on " + QuoteText(Decoded(op["prefix"]))
+  out += op.contains("prefix") ? " the quota on " + QuoteText(BytesOf(op["prefix"]))
                                : " the limit on " + op["kind"].get<std::string>() + " " +
                                      QuoteText(op["name"].get<std::string>());
   for (const char* field :
@@ -340,10 +335,10 @@ std::string OpText(const Json& op) {
     }
     return out;
   }
-  out += " " + QuoteText(Decoded(op["key"]));
-  if (op.contains("range_end")) out += " to " + QuoteText(Decoded(op["range_end"]));
+  out += " " + QuoteText(BytesOf(op["key"]));
+  if (op.contains("range_end")) out += " to " + QuoteText(BytesOf(op["range_end"]));
   if (op.contains("value")) {
-    out += " = " + QuoteText(Decoded(op["value"]));
+    out += " = " + QuoteText(BytesOf(op["value"]));
   } else if (op.contains("value_bytes")) {
     out += " (" + op["value_bytes"].dump() + " bytes)";
   }
@@ -357,7 +352,7 @@ std::string DecodedValuesText(const Json& op) {
   if (const auto found = op.find("decoded"); found != op.end()) {
     const decode::Decoded value{found->value("format", ""), decode::Tree(found->at("value")),
                                 found->value("note", "")};
-    return "\n  " + QuoteText(Decoded(op["key"])) + IndentedBelow(value.Text());
+    return "\n  " + QuoteText(BytesOf(op["key"])) + IndentedBelow(value.Text());
   }
   std::string out;
   for (const char* branch : {"success", "failure"}) {
@@ -408,10 +403,10 @@ bool Touches(const Json& command, std::string_view key) {
     }
   }
   if (!command.contains("key")) return false;
-  const std::string first = Decoded(command["key"]);
+  const std::string first = BytesOf(command["key"]);
   if (!command.contains("range_end")) return key == first;
   // As in etcd: one zero byte means all keys from the first on.
-  const std::string end = Decoded(command["range_end"]);
+  const std::string end = BytesOf(command["range_end"]);
   return key >= first && (end == std::string(1, '\0') || key < end);
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/check.h"
 #include "common/files/new_file.h"
+#include "common/formats/base64.h"
 #include "common/formats/terminal.h"
 #include "tools/support/progress.h"
 
@@ -27,6 +28,10 @@ std::string Dump(const Json& json, int indent) {
 }
 
 }  // namespace
+
+std::string BytesOf(const Json& base64) {
+  return FromBase64(base64.get_ref<const std::string&>()).value_or("");
+}
 
 StatusOr<Format> ParseFormat(const std::string& name) {
   if (name == "text") return Format::kText;

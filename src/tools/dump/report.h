@@ -14,6 +14,9 @@ namespace raftkv::tools::dump {
 
 using Json = nlohmann::ordered_json;
 
+// Returns the bytes behind base64 that this program wrote.
+std::string BytesOf(const Json& base64);
+
 enum class Format {
   kText,
   kJson,       // one JSON document, whatever happens

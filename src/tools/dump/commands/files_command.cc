@@ -95,7 +95,7 @@ class FilesCommand : public Command {
                                 "if the database can't be opened; levels are then unknown",
                  .example = "raftkv-dump files data/n1 --verify"}) {
     AddDirectory(&path_);
-    this->app()->add_flag("--verify", options_.verify, "Check the checksum of every block");
+    this->app()->add_flag("--verify", verify_, "Check the checksum of every block");
   }
 
  private:
@@ -105,11 +105,11 @@ class FilesCommand : public Command {
   uint64_t ShowBlobFiles(SstListing* listing, Report* report) const;
 
   std::string path_;
-  SstFileOptions options_;
+  bool verify_ = false;
 };
 
 void FilesCommand::Show(const SstFile& file, bool unfinished, Report* report) const {
-  const std::string state = StateText(file.status, options_.verify, unfinished);
+  const std::string state = StateText(file.status, verify_, unfinished);
   report->Print(FileText(file, state), FileJson(file, state));
   if (file.status.ok() || unfinished) return;
   if (file.family.empty()) {
@@ -123,10 +123,10 @@ void FilesCommand::Show(const SstFile& file, bool unfinished, Report* report) co
 uint64_t FilesCommand::ShowBlobFiles(SstListing* listing, Report* report) const {
   uint64_t bytes = 0;
   for (BlobFile& file : listing->blob_files) {
-    ExamineBlobFile(options_, &file);
+    ExamineBlobFile(verify_, &file);
     bytes += file.bytes;
     const bool unfinished = listing->manifest.ok() && !file.listed;
-    const std::string state = StateText(file.status, options_.verify, unfinished);
+    const std::string state = StateText(file.status, verify_, unfinished);
     report->Print(BlobFileText(file, state), BlobFileJson(file, state));
     if (file.status.ok() || unfinished) continue;
     report->Problem(file.name + ": " + file.status.message(), {{"file", file.name}});
@@ -149,7 +149,7 @@ Status FilesCommand::Run(Report* report) {
   {
     Progress progress("reading", "tables", listing.files.size());
     for (SstFile& file : listing.files) {
-      ExamineSstFile(options_, &file);
+      ExamineSstFile(verify_, &file);
       bytes += file.bytes;
       if (listing.manifest.ok() && !file.level) ++unlisted;
       Show(file, IsUnfinished(listing, file), report);

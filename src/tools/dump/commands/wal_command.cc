@@ -74,7 +74,7 @@ std::string UpdateText(const Json& update) {
     const bool is_key = name == "key" || name == "end";
     text += " " + name + " " +
             (!value.is_string() ? value.dump()
-             : is_key           ? QuoteText(FromBase64(value.get<std::string>()).value_or(""))
+             : is_key           ? QuoteText(BytesOf(value))
                                 : EscapeText(value.get<std::string>()));
   }
   return text;

@@ -8,6 +8,7 @@
 #include <rocksdb/db.h>
 #include <rocksdb/metadata.h>
 
+#include "common/formats/base64.h"
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
 #include "store/files/manifest_check.h"
@@ -18,37 +19,19 @@
 namespace raftkv::tools::dump {
 namespace {
 
-// Keys are any bytes, so what the child returns is not JSON text.
-std::string Pack(const Json& json) {
-  std::string out;
-  Json::to_cbor(json, out);
-  return out;
-}
-
-Json::binary_t Binary(const std::string& bytes) {
-  return Json::binary_t(std::vector<uint8_t>(bytes.begin(), bytes.end()));
-}
-
-std::string Bytes(const Json& json) {
-  const Json::binary_t& bytes = json.get_binary();
-  return {bytes.begin(), bytes.end()};
-}
-
 Json TableJson(const rocksdb::LiveFileMetaData& file) {
   return Json::array({file.relative_filename, file.column_family_name, file.level, file.size,
-                      Binary(file.smallestkey), Binary(file.largestkey), file.smallest_seqno,
-                      file.largest_seqno});
+                      ToBase64(file.smallestkey), ToBase64(file.largestkey)});
 }
 
-ListedTable FromJson(const Json& json) {
+SstFile TableFromJson(const std::string& db_path, const Json& json) {
   return {.name = json[0].get<std::string>(),
+          .path = db_path + "/" + json[0].get<std::string>(),
           .family = json[1].get<std::string>(),
           .level = json[2].get<int>(),
-          .bytes = json[3].get<uint64_t>(),
-          .smallest = Bytes(json[4]),
-          .largest = Bytes(json[5]),
-          .smallest_sequence = json[6].get<uint64_t>(),
-          .largest_sequence = json[7].get<uint64_t>()};
+          .listed_bytes = json[3].get<uint64_t>(),
+          .smallest = BytesOf(json[4]),
+          .largest = BytesOf(json[5])};
 }
 
 Json BlobFileJson(const std::string& family, const rocksdb::BlobMetaData& file) {
@@ -56,16 +39,18 @@ Json BlobFileJson(const std::string& family, const rocksdb::BlobMetaData& file) 
                       file.blob_file_size, file.total_blob_count, file.garbage_blob_bytes});
 }
 
-ListedBlobFile BlobFileFromJson(const Json& json) {
+BlobFile BlobFileFromJson(const std::string& db_path, const Json& json) {
   return {.name = json[0].get<std::string>(),
+          .path = db_path + "/" + json[0].get<std::string>(),
+          .listed = true,
           .family = json[1].get<std::string>(),
-          .bytes = json[2].get<uint64_t>(),
+          .listed_bytes = json[2].get<uint64_t>(),
           .values = json[3].get<uint64_t>(),
           .garbage_bytes = json[4].get<uint64_t>()};
 }
 
 // Opens without the WAL, by having RocksDB look for it in a directory where there is none.
-StatusOr<std::string> ReadPacked(const std::string& db_path, const std::string& no_wal_dir) {
+StatusOr<Json> ReadLists(const std::string& db_path, const std::string& no_wal_dir) {
   RAFTKV_RETURN_IF_ERROR(store::CheckManifest(db_path));
   store::EngineOptions options;
   options.path = db_path;
@@ -102,7 +87,7 @@ StatusOr<std::string> ReadPacked(const std::string& db_path, const std::string& 
   db->GetLiveFilesMetaData(&files);
   Json tables = Json::array();
   for (const rocksdb::LiveFileMetaData& file : files) tables.push_back(TableJson(file));
-  return Pack(Json::array({ids, tables, blob_files}));
+  return Json::array({ids, tables, blob_files});
 }
 
 }  // namespace
@@ -114,20 +99,14 @@ StatusOr<Manifest> ReadManifest(const std::string& db_path) {
   }
   RAFTKV_ASSIGN_OR_RETURN(const std::unique_ptr<ScratchDirectory> no_wal,
                           ScratchDirectory::Make(""));
-  RAFTKV_ASSIGN_OR_RETURN(const std::string packed,
-                          CallInChild([&] { return ReadPacked(db_path, no_wal->path()); }));
-  const Json json = Json::from_cbor(packed);
-  Manifest manifest;
-  for (const Json& family : json[0]) {
-    manifest.families[family[0].get<uint32_t>()] = family[1].get<std::string>();
-  }
-  for (const Json& table : json[1]) manifest.tables.push_back(FromJson(table));
-  for (const Json& file : json[2]) manifest.blob_files.push_back(BlobFileFromJson(file));
-  std::sort(manifest.tables.begin(), manifest.tables.end(),
-            [](const ListedTable& a, const ListedTable& b) {
-              return std::tie(a.family, a.level, a.smallest, a.name) <
-                     std::tie(b.family, b.level, b.smallest, b.name);
-            });
+  RAFTKV_ASSIGN_OR_RETURN(const Json json,
+                          CallInChildForJson([&] { return ReadLists(db_path, no_wal->path()); }));
+  Manifest manifest{.families = json[0].get<std::map<uint32_t, std::string>>()};
+  for (const Json& table : json[1]) manifest.tables.push_back(TableFromJson(db_path, table));
+  for (const Json& file : json[2]) manifest.blob_files.push_back(BlobFileFromJson(db_path, file));
+  std::ranges::sort(manifest.tables, {}, [](const SstFile& file) {
+    return std::tie(file.family, file.level, file.smallest, file.name);
+  });
   return manifest;
 }
 

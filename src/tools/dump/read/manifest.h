@@ -8,34 +8,15 @@
 #include <vector>
 
 #include "common/status.h"
+#include "tools/dump/read/sst_files.h"
 
 namespace raftkv::tools::dump {
 
-// Describes a table as the MANIFEST lists it.
-struct ListedTable {
-  std::string name;  // 000012.sst
-  std::string family;
-  int level = 0;
-  uint64_t bytes = 0;
-  std::string smallest;  // the smallest key
-  std::string largest;
-  uint64_t smallest_sequence = 0;
-  uint64_t largest_sequence = 0;
-};
-
-// Describes a blob file, which holds large values, as the MANIFEST lists it.
-struct ListedBlobFile {
-  std::string name;  // 000012.blob
-  std::string family;
-  uint64_t bytes = 0;
-  uint64_t values = 0;
-  uint64_t garbage_bytes = 0;  // the size of the values that are known to be unused
-};
-
+// The files have only the fields that the MANIFEST knows.
 struct Manifest {
   std::map<uint32_t, std::string> families;  // names, by the id that the WAL uses
-  std::vector<ListedTable> tables;           // by family, level and smallest key
-  std::vector<ListedBlobFile> blob_files;    // by family, then from the oldest to the newest
+  std::vector<SstFile> tables;               // by family, level and smallest key
+  std::vector<BlobFile> blob_files;          // by family, then from the oldest to the newest
 };
 
 // Reads the MANIFEST in a child process (CallInChild). Looks at no WAL file, and does nothing with

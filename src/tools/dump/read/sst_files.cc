@@ -1,15 +1,15 @@
 #include "tools/dump/read/sst_files.h"
 
-#include <algorithm>
 #include <filesystem>
 #include <memory>
 #include <set>
-#include <utility>
 #include <vector>
 
+#include <fmt/core.h>
 #include <rocksdb/iterator.h>
 #include <rocksdb/sst_file_reader.h>
 
+#include "common/formats/base64.h"
 #include "store/engine/engine.h"
 #include "store/engine/engine_options.h"
 #include "store/engine/kv_kinds.h"
@@ -24,15 +24,6 @@ namespace raftkv::tools::dump {
 namespace {
 
 namespace fs = std::filesystem;
-
-Json::binary_t Binary(std::string_view bytes) {
-  return Json::binary_t(std::vector<uint8_t>(bytes.begin(), bytes.end()));
-}
-
-std::string Bytes(const Json& json) {
-  const Json::binary_t& bytes = json.get_binary();
-  return {bytes.begin(), bytes.end()};
-}
 
 // The first and the last key of a table from `from` up to but not `to` (empty: no bound).
 struct KeyRange {
@@ -55,9 +46,9 @@ std::optional<KeyRange> FindKeys(rocksdb::Iterator* it, const std::string& from,
   return range;
 }
 
-// In the child: everything about the file, packed. A damaged block does not hide what was read
+// In the child: everything about the file. A damaged block does not hide what was read
 // before: "error" is then set.
-StatusOr<std::string> Examine(const std::string& path, bool verify) {
+StatusOr<Json> Examine(const std::string& path, bool verify) {
   rocksdb::Options options;
   options.env = store::DefaultEnv();
   rocksdb::SstFileReader reader(options);
@@ -72,8 +63,8 @@ StatusOr<std::string> Examine(const std::string& path, bool verify) {
   read.total_order_seek = true;
   const std::unique_ptr<rocksdb::Iterator> it(reader.NewIterator(read));
   if (const auto keys = FindKeys(it.get(), "", "")) {
-    json["smallest"] = Binary(keys->first);
-    json["largest"] = Binary(keys->last);
+    json["smallest"] = ToBase64(keys->first);
+    json["largest"] = ToBase64(keys->last);
   }
   rocksdb::Status damage = it->status();
   // In the revision index keys are in the order of revisions. No key is the bound itself.
@@ -90,9 +81,7 @@ StatusOr<std::string> Examine(const std::string& path, bool verify) {
   if (damage.ok()) damage = it->status();
   if (damage.ok() && verify) damage = reader.VerifyChecksum(read);
   if (!damage.ok()) json["error"] = damage.ToString();
-  std::string packed;
-  Json::to_cbor(json, packed);
-  return packed;
+  return json;
 }
 
 void SetIndexes(SstFile* file) {
@@ -108,8 +97,8 @@ void Unpack(const Json& json, SstFile* file) {
   file->deletions = json["deletions"].get<uint64_t>();
   file->range_deletions = json["range_deletions"].get<uint64_t>();
   if (file->smallest.empty() && json.contains("smallest")) {
-    file->smallest = Bytes(json["smallest"]);
-    file->largest = Bytes(json["largest"]);
+    file->smallest = BytesOf(json["smallest"]);
+    file->largest = BytesOf(json["largest"]);
   }
   if (json.contains("revisions") && store::ParseKvFamilyName(file->family)) {
     file->revisions =
@@ -120,125 +109,75 @@ void Unpack(const Json& json, SstFile* file) {
   }
 }
 
-// The files in the directory whose names end so, by name.
-StatusOr<std::vector<fs::path>> FindFiles(const std::string& db_path, std::string_view extension) {
+// Appends the other files in the directory whose names end so, by name.
+template <typename File>
+Status AddUnlisted(const std::string& db_path, std::string_view extension,
+                   std::vector<File>* files) {
   std::error_code error;
-  if (!fs::is_directory(db_path, error)) {
-    return Status(Code::kNotFound, "there is no database directory " + db_path);
-  }
-  std::vector<fs::path> found;
+  std::set<std::string> names;
   for (fs::directory_iterator it(db_path, error), end; !error && it != end; it.increment(error)) {
-    if (it->path().extension() == extension) found.push_back(it->path());
+    if (it->path().extension() == extension) names.insert(it->path().filename());
   }
   if (error) return Status(Code::kIoError, "cannot list " + db_path + ": " + error.message());
-  std::sort(found.begin(), found.end());
-  return found;
+  for (const File& listed : *files) names.erase(listed.name);
+  for (const std::string& name : names)
+    files->push_back({.name = name, .path = fs::path(db_path) / name});
+  return Status::Ok();
+}
+
+// Returns false, and sets the file's status, if it is missing.
+template <typename File>
+bool ReadSize(File* file) {
+  std::error_code error;
+  file->bytes = fs::file_size(file->path, error);
+  if (!error) return true;
+  file->bytes = 0;
+  file->status = Status(Code::kNotFound, "the file can't be found: " + error.message());
+  return false;
 }
 
 Status WrongSize(uint64_t bytes, uint64_t listed_bytes) {
-  return {Code::kCorruption, "the file has " + std::to_string(bytes) +
-                                 " bytes, the MANIFEST says " + std::to_string(listed_bytes)};
-}
-
-SstFile ListedFile(const std::string& db_path, const ListedTable& table) {
-  SstFile file;
-  file.name = table.name;
-  file.path = db_path + "/" + table.name;
-  file.family = table.family;
-  file.level = table.level;
-  file.listed_bytes = table.bytes;
-  file.smallest_sequence = table.smallest_sequence;
-  file.largest_sequence = table.largest_sequence;
-  file.smallest = table.smallest;
-  file.largest = table.largest;
-  return file;
-}
-
-Status ListBlobFiles(const std::string& db_path, const std::vector<ListedBlobFile>& listed,
-                     std::vector<BlobFile>* files) {
-  std::set<std::string> names;
-  for (const ListedBlobFile& file : listed) {
-    files->push_back({.name = file.name,
-                      .path = db_path + "/" + file.name,
-                      .listed = true,
-                      .family = file.family,
-                      .listed_bytes = file.bytes,
-                      .values = file.values,
-                      .garbage_bytes = file.garbage_bytes});
-    names.insert(file.name);
-  }
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<fs::path> found, FindFiles(db_path, ".blob"));
-  for (const fs::path& path : found) {
-    if (names.contains(path.filename())) continue;
-    files->push_back({.name = path.filename(), .path = path});
-  }
-  return Status::Ok();
+  return {Code::kCorruption,
+          fmt::format("the file has {} bytes, the MANIFEST says {}", bytes, listed_bytes)};
 }
 
 }  // namespace
 
 StatusOr<SstListing> ListSstFiles(const std::string& db_path) {
-  SstListing listing;
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<fs::path> found, FindFiles(db_path, ".sst"));
-  std::set<std::string> listed;
+  if (std::error_code error; !fs::is_directory(db_path, error)) {
+    return Status(Code::kNotFound, "there is no database directory " + db_path);
+  }
   const StatusOr<Manifest> manifest = ReadManifest(db_path);
-  listing.manifest = manifest.status();
-  if (manifest.ok()) {
-    for (const ListedTable& table : manifest->tables) {
-      listing.files.push_back(ListedFile(db_path, table));
-      listed.insert(table.name);
-    }
-  }
-  for (const fs::path& path : found) {
-    if (listed.contains(path.filename())) continue;
-    SstFile file;
-    file.name = path.filename();
-    file.path = path;
-    listing.files.push_back(std::move(file));
-  }
-  RAFTKV_RETURN_IF_ERROR(
-      ListBlobFiles(db_path, manifest.ok() ? manifest->blob_files : std::vector<ListedBlobFile>(),
-                    &listing.blob_files));
+  SstListing listing{.manifest = manifest.status()};
+  if (manifest.ok()) listing = {.files = manifest->tables, .blob_files = manifest->blob_files};
+  RAFTKV_RETURN_IF_ERROR(AddUnlisted(db_path, ".sst", &listing.files));
+  RAFTKV_RETURN_IF_ERROR(AddUnlisted(db_path, ".blob", &listing.blob_files));
   return listing;
 }
 
-void ExamineBlobFile(const SstFileOptions& options, BlobFile* file) {
-  std::error_code error;
-  file->bytes = fs::file_size(file->path, error);
-  if (error) {
-    file->bytes = 0;
-    file->status = Status(Code::kNotFound, "the file can't be found: " + error.message());
-    return;
-  }
+void ExamineBlobFile(bool verify, BlobFile* file) {
+  if (!ReadSize(file)) return;
   if (file->listed && file->bytes != file->listed_bytes) {
     file->status = WrongSize(file->bytes, file->listed_bytes);
     return;
   }
-  if (!options.verify) return;
+  if (!verify) return;
   const store::BlobFileScan scan = store::ScanBlobFile(file->path);
   file->status = scan.status;
   if (scan.damaged == 0) return;
-  file->status =
-      Status(Code::kCorruption, std::to_string(scan.damaged) + " of " +
-                                    std::to_string(scan.values + scan.damaged) +
-                                    " values are damaged, the first that of the key \"" +
-                                    store::Printable(scan.first_damaged_key) + "\"" +
-                                    (scan.status.ok() ? "" : ", and " + scan.status.message()));
+  file->status = Status(
+      Code::kCorruption,
+      fmt::format("{} of {} values are damaged, the first that of the key \"{}\"{}", scan.damaged,
+                  scan.values + scan.damaged, store::Printable(scan.first_damaged_key),
+                  scan.status.ok() ? "" : ", and " + scan.status.message()));
 }
 
-void ExamineSstFile(const SstFileOptions& options, SstFile* file) {
+void ExamineSstFile(bool verify, SstFile* file) {
   SetIndexes(file);
-  std::error_code error;
-  file->bytes = fs::file_size(file->path, error);
-  if (error) {
-    file->bytes = 0;
-    file->status = Status(Code::kNotFound, "the file can't be found: " + error.message());
-    return;
-  }
-  const StatusOr<std::string> packed =
-      CallInChild([&] { return Examine(file->path, options.verify); });
-  file->status = packed.status();
-  if (packed.ok()) Unpack(Json::from_cbor(*packed), file);
+  if (!ReadSize(file)) return;
+  const StatusOr<Json> found = CallInChildForJson([&] { return Examine(file->path, verify); });
+  file->status = found.status();
+  if (found.ok()) Unpack(*found, file);
   SetIndexes(file);
   if (file->level && file->bytes != file->listed_bytes) {
     file->status = WrongSize(file->bytes, file->listed_bytes);

@@ -3,9 +3,9 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "common/status.h"
 
@@ -21,13 +21,11 @@ struct SstFile {
   std::string path;
   uint64_t bytes = 0;  // the file's size; 0 if it is missing
   std::string family;  // "" when neither MANIFEST nor file say
-  // The level, listed size and sequence numbers come from the MANIFEST. There is no level if the
+  // The level and the listed size come from the MANIFEST. There is no level if the
   // MANIFEST can't be read or does not list the file. An unlisted file is no longer, or not yet,
   // part of the database.
   std::optional<int> level;
   uint64_t listed_bytes = 0;
-  uint64_t smallest_sequence = 0;  // RocksDB's sequence numbers
-  uint64_t largest_sequence = 0;
   // Counts from the file itself, valid if `status` is OK.
   uint64_t entries = 0;  // deletions included
   uint64_t deletions = 0;
@@ -55,10 +53,6 @@ struct BlobFile {
   Status status;  // has the same meaning as SstFile::status
 };
 
-struct SstFileOptions {
-  bool verify = false;  // also read every block, or value, and check its checksum
-};
-
 // Lists the files before they are read.
 struct SstListing {
   Status manifest;             // why the MANIFEST can't be read, if it can't
@@ -72,9 +66,10 @@ StatusOr<SstListing> ListSstFiles(const std::string& db_path);
 
 // Reads one table in a child process, and fills in `file`. An error or a crash of RocksDB is
 // recorded in its `status`. The other fields may be filled in even if the table is damaged.
-void ExamineSstFile(const SstFileOptions& options, SstFile* file);
+// With `verify`, also reads every block and checks its checksum.
+void ExamineSstFile(bool verify, SstFile* file);
 
-// Fills in the size and the status of a blob file.
-void ExamineBlobFile(const SstFileOptions& options, BlobFile* file);
+// Fills in the size and the status of a blob file. With `verify`, checks every value.
+void ExamineBlobFile(bool verify, BlobFile* file);
 
 }  // namespace raftkv::tools::dump

@@ -42,7 +42,7 @@ std::string PlaceText(const Json& record) {
     if (!record.contains(field)) continue;
     std::string value = record[field].is_string() ? FieldText(record, field) : record[field].dump();
     if (field == std::string_view("key")) {
-      value = "\"" + store::Printable(FromBase64(value).value_or(value)) + "\"";
+      value = "\"" + store::Printable(BytesOf(record[field])) + "\"";
     }
     text += (text.empty() ? "" : ", ") + std::string(label) + value;
   }

@@ -98,7 +98,7 @@ Status VerifyTables(const std::string& db_path, Findings* findings) {
     progress.Add();
     if (listing.manifest.ok() && !file.level) continue;  // not in use
     ++tables;
-    ExamineSstFile({.verify = true}, &file);
+    ExamineSstFile(/*verify=*/true, &file);
     if (file.status.ok()) continue;
     findings->Damage(
         kTables, {.file = "db/" + file.name, .family = file.family}, file.status.message(),
@@ -111,7 +111,7 @@ Status VerifyTables(const std::string& db_path, Findings* findings) {
   for (BlobFile& file : listing.blob_files) {
     if (listing.manifest.ok() && !file.listed) continue;
     ++blob_files;
-    ExamineBlobFile({.verify = true}, &file);
+    ExamineBlobFile(/*verify=*/true, &file);
     if (file.status.ok()) continue;
     findings->Damage(kTables, {.file = "db/" + file.name, .family = file.family},
                      file.status.message(), "some of the large values in this file can't be read");

@@ -6,9 +6,21 @@
 #include <set>
 #include <string>
 
-#include "tools/dump/read/manifest.h"
+#include "common/status.h"
 
 namespace raftkv::tools::dump {
+
+// Describes a table as the MANIFEST lists it.
+struct ListedTable {
+  std::string name;  // 000012.sst
+  std::string family;
+  int level = 0;
+  uint64_t bytes = 0;
+  std::string smallest;  // the smallest key
+  std::string largest;
+  uint64_t smallest_sequence = 0;
+  uint64_t largest_sequence = 0;
+};
 
 struct DamagedManifest {
   uint64_t number = 0;

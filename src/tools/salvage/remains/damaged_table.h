@@ -5,8 +5,8 @@
 #include <string_view>
 #include <vector>
 
-#include "tools/dump/read/manifest.h"
 #include "tools/salvage/remains/damaged_file.h"
+#include "tools/salvage/remains/damaged_manifest.h"
 #include "tools/salvage/remains/key_spans.h"
 #include "tools/salvage/remains/table_block.h"
 

@@ -202,7 +202,7 @@ class NodeReader {
       if (values <= 0) continue;
       BlobFile file{.name = fmt::format("{:06}.blob", number)};
       file.path = db_path_ + "/" + file.name;
-      ExamineBlobFile({.verify = true}, &file);
+      ExamineBlobFile(/*verify=*/true, &file);
       if (file.status.ok()) continue;
       const std::string state = file.bytes > 0 ? "damaged: " + file.status.message() : "missing";
       out_->notes.push_back({file.name + ": " + state,
