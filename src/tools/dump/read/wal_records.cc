@@ -1,166 +1,90 @@
 #include "tools/dump/read/wal_records.h"
 
-#include <optional>
+#include <algorithm>
+#include <iterator>
+
+#include <fmt/core.h>
 
 #include "common/coding.h"
-#include "store/files/wal_format.h"
 
 namespace raftkv::tools::dump {
 namespace {
 
-// Collects what a batch changes.
-class Collector : public rocksdb::WriteBatch::Handler {
- public:
-  explicit Collector(std::vector<WalUpdate>* updates) : updates_(updates) {}
-
-  rocksdb::Status PutCF(uint32_t family, const rocksdb::Slice& key,
-                        const rocksdb::Slice& value) override {
-    return Add(WalUpdateKind::kPut, family, key, value);
-  }
-  rocksdb::Status DeleteCF(uint32_t family, const rocksdb::Slice& key) override {
-    return Add(WalUpdateKind::kDelete, family, key, rocksdb::Slice());
-  }
-  rocksdb::Status SingleDeleteCF(uint32_t family, const rocksdb::Slice& key) override {
-    return Add(WalUpdateKind::kSingleDelete, family, key, rocksdb::Slice());
-  }
-  rocksdb::Status DeleteRangeCF(uint32_t family, const rocksdb::Slice& begin,
-                                const rocksdb::Slice& end) override {
-    return Add(WalUpdateKind::kDeleteRange, family, begin, end);
-  }
-  rocksdb::Status MergeCF(uint32_t family, const rocksdb::Slice& key,
-                          const rocksdb::Slice& value) override {
-    return Add(WalUpdateKind::kMerge, family, key, value);
-  }
-  // Marks that change nothing. Left to the base class, they would end the iteration.
-  void LogData(const rocksdb::Slice&) override {}
-  rocksdb::Status MarkNoop(bool) override { return rocksdb::Status::OK(); }
-
- private:
-  rocksdb::Status Add(WalUpdateKind kind, uint32_t family, const rocksdb::Slice& key,
-                      const rocksdb::Slice& value) {
-    updates_->push_back({kind, family, key.ToStringView(), value.ToStringView()});
-    return rocksdb::Status::OK();
-  }
-
-  std::vector<WalUpdate>* const updates_;
+// Says how a batch holds a kind of update. The tag that stands before it is as RocksDB's
+// db/dbformat.h numbers it.
+struct UpdateFormat {
+  WalUpdateKind kind;
+  std::string_view name;
+  uint8_t tag;         // in the default column family
+  uint8_t family_tag;  // the id of another one follows
+  bool has_value;
 };
 
-// What stands before each update in a batch, as RocksDB's db/dbformat.h numbers it.
-enum Tag : uint8_t {
-  kDeletion = 0x0,
-  kValue = 0x1,
-  kMerge = 0x2,
-  kLogData = 0x3,
-  kFamilyDeletion = 0x4,
-  kFamilyValue = 0x5,
-  kFamilyMerge = 0x6,
-  kSingleDeletion = 0x7,
-  kFamilySingleDeletion = 0x8,
-  kNoop = 0xd,
-  kFamilyRangeDeletion = 0xe,
-  kRangeDeletion = 0xf,
+constexpr UpdateFormat kUpdateFormats[] = {
+    {WalUpdateKind::kPut, "put", 0x1, 0x5, true},
+    {WalUpdateKind::kDelete, "delete", 0x0, 0x4, false},
+    {WalUpdateKind::kSingleDelete, "single-delete", 0x7, 0x8, false},
+    {WalUpdateKind::kDeleteRange, "delete-range", 0xf, 0xe, true},
+    {WalUpdateKind::kMerge, "merge", 0x2, 0x6, true},
 };
 
-// How many byte strings follow a tag; nothing for one that Collector does not take.
-std::optional<int> StringsBehind(uint8_t tag) {
-  switch (tag) {
-    case kNoop:
-      return 0;
-    case kDeletion:
-    case kFamilyDeletion:
-    case kSingleDeletion:
-    case kFamilySingleDeletion:
-    case kLogData:
-      return 1;
-    case kValue:
-    case kFamilyValue:
-    case kMerge:
-    case kFamilyMerge:
-    case kRangeDeletion:
-    case kFamilyRangeDeletion:
-      return 2;
-    default:
-      return std::nullopt;
+// Marks that change nothing.
+constexpr uint8_t kLogDataTag = 0x3;
+constexpr uint8_t kNoopTag = 0xd;
+
+Status BadBatch(const std::string& why) {
+  return {Code::kCorruption, "its checksum is right, but " + why};
+}
+
+// RocksDB can't be asked what is in a batch. It does not report every update that is not raftkv's
+// (of a transaction, say): it asserts that they are taken, and that they are well-formed.
+Status DecodeBatch(std::string_view rest, WalRecord* record) {
+  uint32_t count = 0;
+  if (!ConsumeLittleEndian64(&rest, &record->sequence) || !ConsumeLittleEndian32(&rest, &count)) {
+    return BadBatch("it is too short for a write batch");
   }
-}
-
-bool HasFamily(uint8_t tag) {
-  return (tag >= kFamilyDeletion && tag <= kFamilyMerge) || tag == kFamilySingleDeletion ||
-         tag == kFamilyRangeDeletion;
-}
-
-// Whether RocksDB can be asked what is in a batch. It does not report every update that is not
-// raftkv's (of a transaction, say): it asserts that they are taken, and that they are well-formed.
-Status CheckUpdates(std::string_view batch) {
-  std::string_view rest = batch.substr(store::kBatchHeaderBytes);
-  uint64_t family = 0;
-  std::string_view string;
-  while (!rest.empty()) {
-    const auto tag = static_cast<uint8_t>(rest.front());
-    rest.remove_prefix(1);
-    const std::optional<int> strings = StringsBehind(tag);
-    if (!strings) {
-      return Status(Code::kCorruption, "its checksum is right, but it holds an update of kind " +
-                                           std::to_string(tag) + ", which raftkv does not write");
+  const auto cut_off = [] { return BadBatch("it is no write batch: an update is cut off"); };
+  for (uint8_t tag = 0; ConsumeByte(&rest, &tag);) {
+    if (std::string_view data; tag == kLogDataTag && !ConsumeLengthPrefixed(&rest, &data))
+      return cut_off();
+    if (tag == kLogDataTag || tag == kNoopTag) continue;
+    const auto* const format = std::ranges::find_if(
+        kUpdateFormats,
+        [tag](const UpdateFormat& each) { return tag == each.tag || tag == each.family_tag; });
+    if (format == std::end(kUpdateFormats)) {
+      return BadBatch(
+          fmt::format("it holds an update of kind {}, which raftkv does not write", tag));
     }
-    bool ok = !HasFamily(tag) || ConsumeVarint(&rest, &family);
-    for (int i = 0; ok && i < *strings; ++i) ok = ConsumeLengthPrefixed(&rest, &string);
-    if (!ok) {
-      return Status(Code::kCorruption,
-                    "its checksum is right, but it is no write batch: an update is cut off");
+    WalUpdate update{.kind = format->kind};
+    uint64_t family = 0;
+    if ((tag == format->family_tag && !ConsumeVarint(&rest, &family)) ||
+        !ConsumeLengthPrefixed(&rest, &update.key) ||
+        (format->has_value && !ConsumeLengthPrefixed(&rest, &update.value))) {
+      return cut_off();
     }
+    update.family = static_cast<uint32_t>(family);
+    record->updates.push_back(update);
   }
-  return Status::Ok();
-}
-
-uint64_t FirstSequence(std::string_view batch) {
-  uint64_t sequence = 0;
-  return ConsumeLittleEndian64(&batch, &sequence) ? sequence : 0;
-}
-
-Status Decode(const rocksdb::WriteBatch& batch, std::vector<WalUpdate>* updates) {
-  RAFTKV_RETURN_IF_ERROR(CheckUpdates(batch.Data()));
-  Collector collector(updates);
-  const rocksdb::Status status = batch.Iterate(&collector);
-  if (status.ok()) return Status::Ok();
-  return Status(Code::kCorruption,
-                "its checksum is right, but it is no write batch: " + status.ToString());
+  if (record->updates.size() == count) return Status::Ok();
+  return BadBatch("it is no write batch: Corruption: WriteBatch has wrong count");
 }
 
 }  // namespace
 
 std::string_view WalUpdateKindName(WalUpdateKind kind) {
-  switch (kind) {
-    case WalUpdateKind::kPut:
-      return "put";
-    case WalUpdateKind::kDelete:
-      return "delete";
-    case WalUpdateKind::kSingleDelete:
-      return "single-delete";
-    case WalUpdateKind::kDeleteRange:
-      return "delete-range";
-    case WalUpdateKind::kMerge:
-      return "merge";
-  }
-  return "unknown";
+  return std::ranges::find(kUpdateFormats, kind, &UpdateFormat::kind)->name;
 }
 
-WalRecord ReadBatch(const rocksdb::WriteBatch& batch) {
-  WalRecord record;
-  record.bytes = batch.Data().size();
-  record.sequence = FirstSequence(batch.Data());
-  record.status = record.bytes < store::kBatchHeaderBytes
-                      ? Status(Code::kCorruption,
-                               "its checksum is right, but it is too short for a write batch")
-                      : Decode(batch, &record.updates);
+WalRecord ReadBatch(std::string_view batch) {
+  WalRecord record{.bytes = batch.size()};
+  record.status = DecodeBatch(batch, &record);
   return record;
 }
 
 StatusOr<store::WalFileScan> ForEachWalRecord(const store::WalFile& file,
                                               const std::function<void(const WalRecord&)>& each) {
   return store::ScanWalFile(file.path, file.number, [&](uint64_t offset, std::string_view payload) {
-    const rocksdb::WriteBatch batch{std::string(payload)};
-    WalRecord record = ReadBatch(batch);
+    WalRecord record = ReadBatch(payload);
     record.offset = offset;
     each(record);
   });

@@ -15,8 +15,6 @@
 #include <string_view>
 #include <vector>
 
-#include <rocksdb/write_batch.h>
-
 #include "common/status.h"
 #include "store/files/engine_files.h"
 #include "store/files/wal_file_scan.h"
@@ -46,7 +44,7 @@ struct WalRecord {
 };
 
 // Returns `batch` as a record without an offset. The record's views point into `batch`.
-WalRecord ReadBatch(const rocksdb::WriteBatch& batch);
+WalRecord ReadBatch(std::string_view batch);
 
 // Calls `each` for every whole record before any damage, in order. The result says how the file
 // ends. Its `damage` says exactly where and why reading stopped. Memory is bounded by the largest

@@ -66,8 +66,7 @@ class NodeLogReader {
 
  private:
   Status TakeBatch(std::string_view bytes) {
-    const rocksdb::WriteBatch batch{std::string(bytes)};
-    const WalRecord record = ReadBatch(batch);
+    const WalRecord record = ReadBatch(bytes);
     if (!record.status.ok() || record.sequence < sequence_) return Status::Ok();
     const uint64_t before = std::exchange(sequence_, record.sequence);
     if (!out_->torn_end.empty()) {
