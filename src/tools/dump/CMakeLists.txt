@@ -85,7 +85,7 @@ raftkv_library(raftkv_dump
     ../salvage/doubtful_replay.cc
     ../salvage/doubts.cc
     ../salvage/draft.cc
-    ../salvage/log_write.cc
+    read/log_write.cc
     ../salvage/losses.cc
     ../salvage/merge_records.cc
     ../salvage/merge_rights.cc

@@ -15,11 +15,18 @@
 #include "store/records/lease.h"
 #include "store/records/session_limits.h"
 #include "tools/ctl/printer.h"
+#include "tools/dump/read/log_write.h"
 #include "tools/support/decode_flags.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
 namespace {
+
+Json WithRange(Json json, const std::string& key, const std::string& range_end) {
+  json["key"] = ToBase64(key);
+  if (!range_end.empty()) json["range_end"] = ToBase64(range_end);
+  return json;
+}
 
 Json Describe(const etcdserverpb::PutRequest& put, const DescribeOptions& options) {
   Json json{{"op", "put"}, {"key", ToBase64(put.key())}, {"value_bytes", put.value().size()}};
@@ -34,15 +41,11 @@ Json Describe(const etcdserverpb::PutRequest& put, const DescribeOptions& option
 }
 
 Json Describe(const etcdserverpb::DeleteRangeRequest& del, const DescribeOptions&) {
-  Json json{{"op", "delete"}, {"key", ToBase64(del.key())}};
-  if (!del.range_end().empty()) json["range_end"] = ToBase64(del.range_end());
-  return json;
+  return WithRange({{"op", "delete"}}, del.key(), del.range_end());
 }
 
 Json Describe(const etcdserverpb::RangeRequest& range, const DescribeOptions&) {
-  Json json{{"op", "range"}, {"key", ToBase64(range.key())}};
-  if (!range.range_end().empty()) json["range_end"] = ToBase64(range.range_end());
-  return json;
+  return WithRange({{"op", "range"}}, range.key(), range.range_end());
 }
 
 Json Describe(const etcdserverpb::TxnRequest& txn, const DescribeOptions& options);
@@ -86,8 +89,7 @@ Json Describe(const raftkvpb::ProtectCopyRequest& request, const DescribeOptions
 
 Json Describe(const etcdserverpb::Member& member, const DescribeOptions&) {
   Json json{{"op", "member-attributes"}, {"member", IdText(member.id())}, {"name", member.name()}};
-  json["client_urls"] = Json::array();
-  for (const std::string& url : member.clienturls()) json["client_urls"].push_back(url);
+  json["client_urls"] = member.clienturls();
   if (const std::optional<store::ClockNote> note = store::DecodeClockNote(member.clock_note())) {
     json["clock_note"] = {{"offset_ms", note->offset_ms},
                           {"after_revision", note->after_revision},
@@ -111,6 +113,27 @@ Json Describe(const etcdserverpb::LeaseRevokeRequest& revoke, const DescribeOpti
   return {{"op", "lease-revoke"}, {"lease", revoke.id()}};
 }
 
+Json Describe(const store::SessionLimits& limits, const DescribeOptions&) {
+  return {{"op", "session-limits"},
+          {"sessions_max", limits.sessions_max},
+          {"session_ttl_ms", limits.ttl_ms}};
+}
+
+Json Describe(const store::LeaseExpiry& expiry, const DescribeOptions&) {
+  Json json{{"op", "lease-expire"}, {"term", expiry.term.value()}, {"leases", Json::array()}};
+  for (const auto& one : expiry.leases) json["leases"].push_back(one.id);
+  return json;
+}
+
+Json Describe(const store::LeaseCheckpoint& checkpoint, const DescribeOptions&) {
+  Json json{
+      {"op", "lease-checkpoint"}, {"term", checkpoint.term.value()}, {"leases", Json::array()}};
+  for (const auto& one : checkpoint.leases) {
+    json["leases"].push_back({{"lease", one.id}, {"remaining", one.remaining_s}});
+  }
+  return json;
+}
+
 // Describes a change of users or roles, without hashes of passwords and the key for tokens.
 Json Describe(const rights::Change& change, const DescribeOptions&) {
   using rights::Change;
@@ -118,11 +141,6 @@ Json Describe(const rights::Change& change, const DescribeOptions&) {
     Json json{{"op", "auth"}, {"change", what}};
     if (!user.empty()) json["user"] = user;
     if (!role.empty()) json["role"] = role;
-    return json;
-  };
-  const auto with_range = [](Json json, const std::string& key, const std::string& range_end) {
-    json["key"] = ToBase64(key);
-    if (!range_end.empty()) json["range_end"] = ToBase64(range_end);
     return json;
   };
   switch (change.change_case()) {
@@ -148,15 +166,15 @@ Json Describe(const rights::Change& change, const DescribeOptions&) {
       return about("role-delete", "", change.role_delete().role());
     case Change::kRoleGrantPermission: {
       const auto& grant = change.role_grant_permission();
-      Json json = with_range(about("role-grant-permission", "", grant.name()), grant.perm().key(),
-                             grant.perm().range_end());
+      Json json = WithRange(about("role-grant-permission", "", grant.name()), grant.perm().key(),
+                            grant.perm().range_end());
       json["permission"] = authpb::Permission::Type_Name(grant.perm().permtype());
       return json;
     }
     case Change::kRoleRevokePermission: {
       const auto& revoke = change.role_revoke_permission();
-      return with_range(about("role-revoke-permission", "", revoke.role()), revoke.key(),
-                        revoke.range_end());
+      return WithRange(about("role-revoke-permission", "", revoke.role()), revoke.key(),
+                       revoke.range_end());
     }
     case Change::CHANGE_NOT_SET:
       break;
@@ -188,67 +206,51 @@ Json IdsJson(const std::set<NodeId>& ids) {
   return json;
 }
 
+Status Unparsable() { return {Code::kCorruption, "the request in the command does not parse"}; }
+
 template <typename Request>
-StatusOr<Json> ParseAndDescribe(std::string_view body, const DescribeOptions& options) {
+StatusOr<Request> ParseRequest(std::string_view body) {
   Request request;
-  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    return Status(Code::kCorruption, "the request in the command does not parse");
-  }
-  return Describe(request, options);
+  if (!request.ParseFromArray(body.data(), static_cast<int>(body.size()))) return Unparsable();
+  return request;
 }
 
-StatusOr<Json> DescribeBody(const store::Command& command, const DescribeOptions& options) {
+// Decodes the request in a command, and gives `visit` the result: a StatusOr of the request's type.
+template <typename Result, typename Visit>
+Result VisitRequest(const store::Command& command, const Visit& visit) {
   switch (command.type) {
     case store::CommandType::kPut:
-      return ParseAndDescribe<etcdserverpb::PutRequest>(command.body, options);
+      return visit(ParseRequest<etcdserverpb::PutRequest>(command.body));
     case store::CommandType::kDeleteRange:
-      return ParseAndDescribe<etcdserverpb::DeleteRangeRequest>(command.body, options);
+      return visit(ParseRequest<etcdserverpb::DeleteRangeRequest>(command.body));
     case store::CommandType::kTxn:
-      return ParseAndDescribe<etcdserverpb::TxnRequest>(command.body, options);
+      return visit(ParseRequest<etcdserverpb::TxnRequest>(command.body));
     case store::CommandType::kCompact:
-      return ParseAndDescribe<etcdserverpb::CompactionRequest>(command.body, options);
+      return visit(ParseRequest<etcdserverpb::CompactionRequest>(command.body));
     case store::CommandType::kAlarm:
-      return ParseAndDescribe<etcdserverpb::AlarmRequest>(command.body, options);
+      return visit(ParseRequest<etcdserverpb::AlarmRequest>(command.body));
     case store::CommandType::kMemberAttributes:
-      return ParseAndDescribe<etcdserverpb::Member>(command.body, options);
-    case store::CommandType::kSessionLimits: {
-      RAFTKV_ASSIGN_OR_RETURN(const store::SessionLimits limits,
-                              store::DecodeSessionLimits(command.body));
-      return Json{{"op", "session-limits"},
-                  {"sessions_max", limits.sessions_max},
-                  {"session_ttl_ms", limits.ttl_ms}};
-    }
+      return visit(ParseRequest<etcdserverpb::Member>(command.body));
+    case store::CommandType::kSessionLimits:
+      return visit(store::DecodeSessionLimits(command.body));
     case store::CommandType::kLeaseGrant:
-      return ParseAndDescribe<etcdserverpb::LeaseGrantRequest>(command.body, options);
+      return visit(ParseRequest<etcdserverpb::LeaseGrantRequest>(command.body));
     case store::CommandType::kLeaseRevoke:
-      return ParseAndDescribe<etcdserverpb::LeaseRevokeRequest>(command.body, options);
-    case store::CommandType::kLeaseExpire: {
-      RAFTKV_ASSIGN_OR_RETURN(const store::LeaseExpiry expiry,
-                              store::DecodeLeaseExpiry(command.body));
-      Json json{{"op", "lease-expire"}, {"term", expiry.term.value()}, {"leases", Json::array()}};
-      for (const auto& one : expiry.leases) json["leases"].push_back(one.id);
-      return json;
-    }
-    case store::CommandType::kLeaseCheckpoint: {
-      RAFTKV_ASSIGN_OR_RETURN(const store::LeaseCheckpoint checkpoint,
-                              store::DecodeLeaseCheckpoint(command.body));
-      Json json{
-          {"op", "lease-checkpoint"}, {"term", checkpoint.term.value()}, {"leases", Json::array()}};
-      for (const auto& one : checkpoint.leases) {
-        json["leases"].push_back({{"lease", one.id}, {"remaining", one.remaining_s}});
-      }
-      return json;
-    }
+      return visit(ParseRequest<etcdserverpb::LeaseRevokeRequest>(command.body));
+    case store::CommandType::kLeaseExpire:
+      return visit(store::DecodeLeaseExpiry(command.body));
+    case store::CommandType::kLeaseCheckpoint:
+      return visit(store::DecodeLeaseCheckpoint(command.body));
     case store::CommandType::kAuth:
-      return ParseAndDescribe<rights::Change>(command.body, options);
+      return visit(ParseRequest<rights::Change>(command.body));
     case store::CommandType::kRule:
-      return ParseAndDescribe<raftkvpb::RuleChange>(command.body, options);
+      return visit(ParseRequest<raftkvpb::RuleChange>(command.body));
     case store::CommandType::kProtectCopy:
-      return ParseAndDescribe<raftkvpb::ProtectCopyRequest>(command.body, options);
+      return visit(ParseRequest<raftkvpb::ProtectCopyRequest>(command.body));
     case store::CommandType::kCopy:
-      return ParseAndDescribe<raftkvpb::CopyRequest>(command.body, options);
+      return visit(ParseRequest<raftkvpb::CopyRequest>(command.body));
     case store::CommandType::kRaiseRevision:
-      return ParseAndDescribe<raftkvpb::RaiseCommand>(command.body, options);
+      return visit(ParseRequest<raftkvpb::RaiseCommand>(command.body));
   }
   return Status(Code::kCorruption, "a command of an unknown type");
 }
@@ -378,7 +380,11 @@ std::string_view EntryKindName(EntryKind kind) {
 
 StatusOr<Json> DescribeCommand(std::string_view payload, const DescribeOptions& options) {
   RAFTKV_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(payload));
-  RAFTKV_ASSIGN_OR_RETURN(Json json, DescribeBody(command, options));
+  const auto describe = [&](const auto& request) -> StatusOr<Json> {
+    RAFTKV_RETURN_IF_ERROR(request.status());
+    return Describe(*request, options);
+  };
+  RAFTKV_ASSIGN_OR_RETURN(Json json, VisitRequest<StatusOr<Json>>(command, describe));
   json["request_id"] = IdText(command.request_id);
   json["time_ms"] =
       options.times ? options.times->OfEntry(options.index, command.time_ms) : command.time_ms;
@@ -394,6 +400,12 @@ StatusOr<Json> DescribeCommand(std::string_view payload, const DescribeOptions& 
   return json;
 }
 
+Status CheckCommand(std::string_view payload) {
+  RAFTKV_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(payload));
+  return VisitRequest<Status>(
+      command, [](const auto& request) { return request.ok() ? Status::Ok() : Unparsable(); });
+}
+
 bool Touches(const Json& command, std::string_view key) {
   if (!command.contains("op") || command["op"] == "auth") return false;
   for (const char* branch : {"success", "failure"}) {
@@ -402,12 +414,8 @@ bool Touches(const Json& command, std::string_view key) {
       if (Touches(op, key)) return true;
     }
   }
-  if (!command.contains("key")) return false;
-  const std::string first = BytesOf(command["key"]);
-  if (!command.contains("range_end")) return key == first;
-  // As in etcd: one zero byte means all keys from the first on.
-  const std::string end = BytesOf(command["range_end"]);
-  return key >= first && (end == std::string(1, '\0') || key < end);
+  return command.contains("key") &&
+         IsInRange(key, BytesOf(command["key"]), BytesOf(command.value("range_end", "")));
 }
 
 Json MembershipJson(const Membership& membership) {

@@ -31,6 +31,9 @@ inline std::string Text(uint64_t number) { return std::to_string(number); }
 // if the payload does not decode.
 StatusOr<Json> DescribeCommand(std::string_view payload, const DescribeOptions& options);
 
+// Returns kCorruption unless applying the command would get as far as looking at what it asks for.
+Status CheckCommand(std::string_view payload);
+
 // Returns whether a command (from DescribeCommand) reads or writes `key`, including in either
 // branch of a transaction. A transaction's compares do not count.
 bool Touches(const Json& command, std::string_view key);

@@ -8,7 +8,7 @@
 #include "store/records/mvcc.h"
 #include "store/records/times.h"
 #include "store/records/value_record.h"
-#include "tools/salvage/log_write.h"
+#include "tools/dump/read/log_write.h"
 #include "tools/support/progress.h"
 
 namespace raftkv::tools::dump {
@@ -66,8 +66,7 @@ bool MayHaveMade(const store::Command& command, const NewestChange& change) {
   const LogWrite write(command);
   if (change.is_deletion) {
     return std::ranges::any_of(write.deletes, [&](const auto* request) {
-      return DataKeysOf(request->key(), request->range_end())
-          .Contains(store::DataPrefix(change.key));
+      return IsInRange(change.key, request->key(), request->range_end());
     });
   }
   return std::ranges::any_of(write.puts, [&](const auto* request) {

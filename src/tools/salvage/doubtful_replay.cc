@@ -18,7 +18,7 @@
 #include "common/errors/reason.h"
 #include "store/files/rocksdb_status.h"
 #include "store/tables/bounded_iterator.h"
-#include "tools/salvage/log_write.h"
+#include "tools/dump/read/log_write.h"
 #include "tools/salvage/merge_rights.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
@@ -55,6 +55,13 @@ class PendingEntries : public raft::LogReader {
   std::vector<Entry> entries_;
   uint64_t bytes_ = 0;
 };
+
+// Returns the data keys of a request that has a range's end.
+KeySpan DataKeysOf(std::string_view key, std::string_view range_end) {
+  const bool has_end = range_end != std::string_view("\0", 1);
+  return {store::DataPrefix(key),
+          has_end ? store::DataPrefix(range_end) : KeySpan::OfKind(store::kDataKind).to};
+}
 
 // Clients mostly compare with what they have just read. So if one expects a lost value, or a higher
 // number than the draft has, it has probably seen a lost write, and the comparison held.
@@ -105,7 +112,6 @@ class DoubtfulReplay {
     bool may_fail = false;   // the doubt is about more than the choice of a branch
     bool is_skipped = false;
     bool is_switch_of_auth = false;
-    std::vector<int64_t> ended_leases;
     std::vector<std::string> kept_lost_values;
 
     void MayFailBy(std::string what) {
@@ -195,7 +201,7 @@ class DoubtfulReplay {
     RAFTKV_RETURN_IF_ERROR(Flush());
     const store::AppliedRecord before = draft_->kv()->applied();
     if (!step.depends_on.empty()) {
-      for (const int64_t id : step.ended_leases)
+      for (const int64_t id : step.write.ended_leases)
         RAFTKV_RETURN_IF_ERROR(DoubtKeysOfLease(id, /*doubts_all=*/true, 1));
     }
     std::vector<store::ApplyResult> results;
@@ -219,7 +225,7 @@ class DoubtfulReplay {
       RAFTKV_RETURN_IF_ERROR(doubts_.Set(key, doubt));
     }
     if (step.depends_on.empty() ||
-        (step.write.puts.empty() && step.write.deletes.empty() && step.ended_leases.empty()))
+        (step.write.puts.empty() && step.write.deletes.empty() && step.write.ended_leases.empty()))
       return Status::Ok();
     if (step.may_fail || !step.write.AlwaysPuts()) doubts_.DoubtRevisionsAfter(before.revision);
     return DoubtWrites(entry.index, step, after.revision);
@@ -384,11 +390,7 @@ class DoubtfulReplay {
 
   Status CheckEndOfLeases(Step* step) {
     const store::Command& command = step->command;
-    if (etcdserverpb::LeaseRevokeRequest revoke;
-        command.type == CommandType::kLeaseRevoke &&
-        revoke.ParseFromString(std::string(command.body))) {
-      step->ended_leases.push_back(revoke.id());
-    } else if (command.type == CommandType::kLeaseExpire) {
+    if (command.type == CommandType::kLeaseExpire) {
       RAFTKV_RETURN_IF_ERROR(Flush());
       RAFTKV_ASSIGN_OR_RETURN(store::LeaseExpiry expiry, store::DecodeLeaseExpiry(command.body));
       for (store::LeaseExpiry::One& one : expiry.leases) {
@@ -396,15 +398,14 @@ class DoubtfulReplay {
                                 draft_->kv()->FindLease(one.id));
         // The draft has a stand-in for it, or an earlier lease with the same id.
         if (lease) one.granted = std::min(one.granted, lease->granted);
-        step->ended_leases.push_back(one.id);
       }
       step->body = store::EncodeLeaseExpiry(expiry);
     }
-    for (const int64_t id : step->ended_leases) {
+    for (const int64_t id : step->write.ended_leases) {
       if (doubts_.lacks_leases) ended_leases_.insert(id);
       if (doubts_.has_unsure_keys())
         RAFTKV_RETURN_IF_ERROR(
-            DoubtKeysOfLease(id, /*doubts_all=*/false, std::ssize(step->ended_leases)));
+            DoubtKeysOfLease(id, /*doubts_all=*/false, std::ssize(step->write.ended_leases)));
     }
     return Status::Ok();
   }
@@ -476,7 +477,7 @@ class DoubtfulReplay {
     if (caller && writes && step->command.request_id < etcd_auth_revision_) {
       step->MayFailBy("an outdated login, for which etcd probably refused it");
       step->is_skipped = true;
-    } else if (!caller && !step->ended_leases.empty()) {
+    } else if (!caller && !step->write.ended_leases.empty()) {
       step->MayFailBy("whether etcd let an anonymous client revoke a lease");
     }
   }

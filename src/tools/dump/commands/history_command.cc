@@ -167,22 +167,24 @@ Status HistoryCommand::ReadLog(const NodeDirectory& directory, Report* report) {
           return;
         }
         const wal::EntryView& entry = *record.entry;
-        std::vector<KeyEffect> effects = EffectsOn(entry.kind, entry.payload, key_, leases_);
+        if (entry.kind != EntryKind::kCommand) return;
+        const StatusOr<store::Command> command = store::DecodeCommand(entry.payload);
+        if (!command.ok()) return;
+        std::vector<KeyEffect> effects = EffectsOn(*command, key_, leases_);
         if (effects.empty()) return;
         for (const KeyEffect& effect : effects) {
           if (effect.lease != 0) leases_.insert(effect.lease);
         }
-        const store::Command command = store::DecodeCommand(entry.payload).value();
         Candidate candidate{.index = record.index,
                             .term = entry.term,
-                            .op = std::string(store::CommandTypeName(command.type)),
-                            .request_id = command.request_id,
-                            .time_ms = times.OfEntry(record.index, command.time_ms),
-                            .session = command.session,
+                            .op = std::string(store::CommandTypeName(command->type)),
+                            .request_id = command->request_id,
+                            .time_ms = times.OfEntry(record.index, command->time_ms),
+                            .session = command->session,
                             .effects = std::move(effects)};
-        if (command.session.present()) {
+        if (command->session.present()) {
           candidate.repeated =
-              !seen.emplace(command.session.client, command.session.sequence).second;
+              !seen.emplace(command->session.client, command->session.sequence).second;
         }
         candidates_.push_back(std::move(candidate));
       });

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "common/types.h"
+#include "store/records/command.h"
 
 namespace raftkv::tools::dump {
 
@@ -21,7 +21,7 @@ struct KeyEffect {
 // Returns every effect that an entry may have on `key`, in either branch of a transaction. The
 // result is empty if the entry can't change the key or does not decode. `leases` are the leases
 // that the key may have; the end of such a lease deletes the key.
-std::vector<KeyEffect> EffectsOn(EntryKind kind, std::string_view payload, std::string_view key,
+std::vector<KeyEffect> EffectsOn(const store::Command& command, std::string_view key,
                                  const std::set<int64_t>& leases);
 
 }  // namespace raftkv::tools::dump

@@ -10,16 +10,9 @@
 #include "common/ids/cluster_history.h"
 #include "common/membership_codec.h"
 #include "datadir/former_clusters.h"
-#include "revisions.pb.h"
-#include "rights.pb.h"
-#include "rpc.pb.h"
-#include "rules.pb.h"
 #include "store/engine/identity_codec.h"
 #include "store/engine/iterator.h"
-#include "store/records/command.h"
-#include "store/records/lease.h"
 #include "store/records/member.h"
-#include "store/records/session_limits.h"
 #include "store/tables/cluster_state.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/read/log_reader.h"
@@ -36,70 +29,6 @@ constexpr char kApplied[] = "applied";
 
 constexpr char kLostEntries[] =
     "entries that were acknowledged are lost: this node must not vote or lead as it is";
-
-template <typename Request>
-bool Parses(std::string_view body) {
-  Request request;
-  return request.ParseFromArray(body.data(), static_cast<int>(body.size()));
-}
-
-// Whether applying the command would get as far as looking at what it asks for.
-Status CheckCommand(std::string_view payload) {
-  RAFTKV_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(payload));
-  bool parses = false;
-  switch (command.type) {
-    case store::CommandType::kPut:
-      parses = Parses<etcdserverpb::PutRequest>(command.body);
-      break;
-    case store::CommandType::kDeleteRange:
-      parses = Parses<etcdserverpb::DeleteRangeRequest>(command.body);
-      break;
-    case store::CommandType::kTxn:
-      parses = Parses<etcdserverpb::TxnRequest>(command.body);
-      break;
-    case store::CommandType::kCompact:
-      parses = Parses<etcdserverpb::CompactionRequest>(command.body);
-      break;
-    case store::CommandType::kMemberAttributes:
-      parses = Parses<etcdserverpb::Member>(command.body);
-      break;
-    case store::CommandType::kAlarm:
-      parses = Parses<etcdserverpb::AlarmRequest>(command.body);
-      break;
-    case store::CommandType::kSessionLimits:
-      parses = store::DecodeSessionLimits(command.body).ok();
-      break;
-    case store::CommandType::kLeaseGrant:
-      parses = Parses<etcdserverpb::LeaseGrantRequest>(command.body);
-      break;
-    case store::CommandType::kLeaseRevoke:
-      parses = Parses<etcdserverpb::LeaseRevokeRequest>(command.body);
-      break;
-    case store::CommandType::kLeaseExpire:
-      parses = store::DecodeLeaseExpiry(command.body).ok();
-      break;
-    case store::CommandType::kLeaseCheckpoint:
-      parses = store::DecodeLeaseCheckpoint(command.body).ok();
-      break;
-    case store::CommandType::kAuth:
-      parses = Parses<rights::Change>(command.body);
-      break;
-    case store::CommandType::kRule:
-      parses = Parses<raftkvpb::RuleChange>(command.body);
-      break;
-    case store::CommandType::kProtectCopy:
-      parses = Parses<raftkvpb::ProtectCopyRequest>(command.body);
-      break;
-    case store::CommandType::kCopy:
-      parses = Parses<raftkvpb::CopyRequest>(command.body);
-      break;
-    case store::CommandType::kRaiseRevision:
-      parses = Parses<raftkvpb::RaiseCommand>(command.body);
-      break;
-  }
-  if (parses) return Status::Ok();
-  return Status(Code::kCorruption, "the request in the command does not parse");
-}
 
 class LogVerifier {
  public:

@@ -14,11 +14,11 @@
 #include "rpc.pb.h"
 #include "store/engine/iterator.h"
 #include "store/mvcc/history.h"
-#include "store/mvcc/mvcc_view.h"
 #include "store/records/command.h"
 #include "store/records/lease.h"
 #include "store/records/mvcc.h"
 #include "store/tables/auth_reader.h"
+#include "tools/dump/read/log_write.h"
 #include "tools/dump/verify/verify_kv.h"
 #include "tools/support/progress.h"
 #include "wal/entry_codec.h"
@@ -113,12 +113,6 @@ StatusOr<Change> ChangeOf(const wal::EntryView& entry, bool may_refuse) {
   }
   if (!parsed) return Status(Code::kCorruption, "the request in the command does not parse");
   return change;
-}
-
-bool InRange(std::string_view key, const etcdserverpb::DeleteRangeRequest& del) {
-  const store::KeyRange range = store::KeyRange::Of(del.key(), del.range_end());
-  if (range.single) return key == range.key;
-  return key >= range.key && (range.unbounded || key < range.end);
 }
 
 class WindowVerifier {
@@ -223,7 +217,8 @@ class WindowVerifier {
         return at.sub == 0 && !record.tombstone && record.user_key == change.put.key() &&
                HasValue(record.user_key, at, change.put.value());
       case store::CommandType::kDeleteRange:
-        return record.tombstone && InRange(record.user_key, change.del);
+        return record.tombstone &&
+               IsInRange(record.user_key, change.del.key(), change.del.range_end());
       case store::CommandType::kLeaseRevoke:
       case store::CommandType::kLeaseExpire:
         return record.tombstone;

@@ -1,16 +1,17 @@
 // Takes a command of the log apart, to see which keys it reads and writes.
 #pragma once
 
+#include <cstdint>
 #include <string_view>
 #include <vector>
 
 #include "rpc.pb.h"
 #include "store/records/command.h"
-#include "tools/salvage/remains/key_spans.h"
 
 namespace raftkv::tools::dump {
 
-// A put, a delete or a transaction. The lists cover all branches, and point into `request`.
+// A put, a delete, a transaction, or the end of leases. The lists cover all branches, and point into
+// `request`.
 struct LogWrite {
   // Other commands leave the lists empty.
   explicit LogWrite(const store::Command& command);
@@ -24,13 +25,14 @@ struct LogWrite {
   std::vector<etcdserverpb::Compare*> compares;
   std::vector<const etcdserverpb::PutRequest*> puts;
   std::vector<const etcdserverpb::DeleteRangeRequest*> deletes;
+  std::vector<int64_t> ended_leases;
   bool reads_old_revision = false;
 
  private:
   void Collect(etcdserverpb::TxnRequest* txn);
 };
 
-// Returns the data keys of the range of a request.
-KeySpan DataKeysOf(std::string_view key, std::string_view range_end);
+// Returns whether `key` is in the range of a request.
+bool IsInRange(std::string_view key, std::string_view first, std::string_view range_end);
 
 }  // namespace raftkv::tools::dump

@@ -1,6 +1,10 @@
-#include "tools/salvage/log_write.h"
+#include "tools/dump/read/log_write.h"
 
-#include "tools/salvage/doubts.h"
+#include <algorithm>
+#include <string>
+
+#include "store/mvcc/mvcc_view.h"
+#include "store/records/lease.h"
 
 namespace raftkv::tools::dump {
 
@@ -13,6 +17,14 @@ LogWrite::LogWrite(const store::Command& command) {
   if (body != nullptr &&
       body->ParseFromArray(command.body.data(), static_cast<int>(command.body.size())))
     Collect(&request);
+  if (etcdserverpb::LeaseRevokeRequest revoke; command.type == store::CommandType::kLeaseRevoke &&
+                                               revoke.ParseFromString(std::string(command.body))) {
+    ended_leases.push_back(revoke.id());
+  }
+  if (command.type != store::CommandType::kLeaseExpire) return;
+  if (const auto expiry = store::DecodeLeaseExpiry(command.body); expiry.ok()) {
+    for (const store::LeaseExpiry::One& one : expiry->leases) ended_leases.push_back(one.id);
+  }
 }
 
 void LogWrite::Collect(etcdserverpb::TxnRequest* txn) {
@@ -35,11 +47,9 @@ bool LogWrite::AlwaysPuts() const {
   return has_put(request.success()) && has_put(request.failure());
 }
 
-KeySpan DataKeysOf(std::string_view key, std::string_view range_end) {
-  if (range_end.empty()) return VersionsOf(key);
-  const bool has_end = range_end != std::string_view("\0", 1);
-  return {store::DataPrefix(key),
-          has_end ? store::DataPrefix(range_end) : KeySpan::OfKind(store::kDataKind).to};
+bool IsInRange(std::string_view key, std::string_view first, std::string_view range_end) {
+  const store::KeyRange range = store::KeyRange::Of(first, range_end);
+  return range.single ? key == first : key >= first && (range.unbounded || key < range.end);
 }
 
 }  // namespace raftkv::tools::dump
