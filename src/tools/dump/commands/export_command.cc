@@ -177,7 +177,7 @@ Status ExportCommand::WriteTo(NewFile* file, store::Engine* engine, const Export
   Progress progress("writing", "keys");
   ExportedKey key;
   RAFTKV_RETURN_IF_ERROR(ForEachKey(
-      engine, prefix_, header.revision,
+      engine, DataRange::StartingWith(prefix_), header.revision,
       [&](const KeyState& state) {
         key.key = state.key;
         key.value = state.record.value;
@@ -189,6 +189,7 @@ Status ExportCommand::WriteTo(NewFile* file, store::Engine* engine, const Export
         sink.Write(as_etcdctl ? EtcdctlKey(key) : EncodeExportedKey(key));
         ++end_.keys;
         progress.Add();
+        return true;
       },
       [&](const Status& damage) {
         end_.complete = false;

@@ -11,7 +11,6 @@
 #include "common/formats/base64.h"
 #include "common/formats/moment.h"
 #include "store/engine/iterator.h"
-#include "store/mvcc/whole_records.h"
 #include "store/records/command.h"
 #include "store/records/mvcc.h"
 #include "tools/ctl/printer.h"
@@ -199,23 +198,9 @@ Status HistoryCommand::ReadVersions(store::Engine* engine, Report* report) {
   } else if (applied.status().code() != Code::kNotFound && report != nullptr) {
     report->Problem(applied.status().message());
   }
-  const std::string prefix = store::DataPrefix(key_);
-  const std::string end = store::DataPrefix(key_ + '\0');
-  const rocksdb::Slice end_slice(end);
-  rocksdb::ReadOptions options;
-  options.iterate_upper_bound = &end_slice;
-  store::WholeRecords records(engine->db(), engine->kv().get(), options);
-  for (records.Seek(prefix); records.Valid(); records.Next()) {
-    std::string user_key;
-    store::Revision revision;
-    store::DataRecord record;
-    Status status = store::DecodeDataKey(records.key(), &user_key, &revision);
-    if (status.ok()) status = store::DecodeDataRecord(records.key(), records.value(), &record);
-    if (!status.ok()) {
-      if (report != nullptr) report->Problem(status.message());
-      continue;
-    }
-    Version& version = versions_[revision];
+  const auto add = [this](const KeyState& found) {
+    const store::DataRecord& record = found.record;
+    Version& version = versions_[found.mod];
     version.tombstone = record.tombstone;
     version.create_revision = record.create_revision;
     version.version = record.version;
@@ -224,8 +209,12 @@ Status HistoryCommand::ReadVersions(store::Engine* engine, Report* report) {
     version.value_bytes = record.value.size();
     version.value_crc = Crc32c(record.value);
     if (values_ || decoder() != nullptr) version.value = record.value;
-  }
-  return store::FromRocksDb(records.status(), "reading the versions");
+    return true;
+  };
+  const DataRange range{store::DataPrefix(key_), store::DataPrefix(key_ + '\0'), "the versions"};
+  return ForEachVersion(engine, range, add, [report](const Status& damage) {
+    if (report != nullptr) report->Problem(damage.message());
+  });
 }
 
 // Applies the log to the stored state, or from the start where that is in the log, and sees which

@@ -186,14 +186,11 @@ Status KeysCommand::Show(store::Engine* engine, int64_t revision, uint64_t* show
     return ++*shown != limit_;
   };
   if (limit_ == 0) return Status::Ok();
-  if (!history_) {
-    return ForEachKey(engine, range, revision, show,
-                      [&](const Status& damage) { report->Problem(damage.message()); });
-  }
+  const auto damaged = [&](const Status& damage) { report->Problem(damage.message()); };
+  if (!history_) return ForEachKey(engine, range, revision, show, damaged);
   return ForEachVersion(
       engine, range,
-      [&](const KeyState& state) { return state.mod.main > revision || show(state); },
-      [&](const KeyState&, const Status& damage) { report->Problem(damage.message()); });
+      [&](const KeyState& state) { return state.mod.main > revision || show(state); }, damaged);
 }
 
 }  // namespace

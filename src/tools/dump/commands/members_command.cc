@@ -14,7 +14,6 @@
 #include "tools/dump/read/configurations.h"
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/state_reader.h"
-#include "tools/support/progress.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -78,11 +77,8 @@ Json MemberJson(const Membership& membership, const Attributes& attributes, Node
   json["peer_urls"] = info != membership.info.end() ? Json(info->second.peer_urls) : Json::array();
   const auto published = attributes.find(id);
   json["name"] = published != attributes.end() ? Json(published->second.name()) : Json(nullptr);
-  json["client_urls"] = Json::array();
-  if (published != attributes.end()) {
-    for (const std::string& url : published->second.clienturls())
-      json["client_urls"].push_back(url);
-  }
+  json["client_urls"] =
+      published != attributes.end() ? Json(published->second.clienturls()) : Json::array();
   return json;
 }
 
@@ -121,11 +117,10 @@ Status MembersCommand::RunOn(const NodeDirectory& directory, Report* report) {
   store::Engine* const engine = directory.engine();
   const LogMeta meta = ReadLogMeta(engine);
   const Index commit = meta.hard_state.ok() ? meta.hard_state->commit : Index(0);
-  Progress progress("reading the log", "entries");
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<Configuration> configurations,
-                          ReadConfigurations(
-                              engine, meta, [&] { progress.Add(); },
-                              [&](const std::string& damage) { report->Problem(damage); }));
+                          ReadConfigurations(engine, meta, [&](const std::string& damage) {
+                            report->Problem(damage);
+                          }));
   for (const Configuration& configuration : configurations) {
     Json json{{"type", "configuration"},
               {"place", configuration.in_log ? "log" : "log_start"},

@@ -1,7 +1,6 @@
 // raftkv-dump summary: one screen of what matters.
 #include <filesystem>
 #include <fstream>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,7 +20,6 @@
 #include "tools/dump/read/start_outlook.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/dump/rebuild/restart_state.h"
-#include "tools/support/progress.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -64,20 +62,6 @@ Json NewestConfiguration(const std::vector<Configuration>& configurations) {
             {"term", newest.position.term.value()}};
   json.update(MembershipJson(newest.membership));
   return json;
-}
-
-StatusOr<uint64_t> CountLiveKeys(store::Engine* engine, int64_t revision,
-                                 const std::function<void(const Status&)>& damaged) {
-  uint64_t keys = 0;
-  Progress progress("counting keys", "keys");
-  RAFTKV_RETURN_IF_ERROR(ForEachKey(
-      engine, "", revision,
-      [&](const KeyState&) {
-        ++keys;
-        progress.Add();
-      },
-      damaged));
-  return keys;
 }
 
 std::string BlobFilesText(const Json& sizes) {
@@ -350,14 +334,8 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory) {
   const LogMeta meta = ReadLogMeta(engine);
   RAFTKV_ASSIGN_OR_RETURN(const LogBounds bounds, ReadLogBounds(engine, meta));
   RAFTKV_ASSIGN_OR_RETURN(const std::optional<Term> last_term, ReadLastTerm(engine, bounds));
-  std::vector<Configuration> configurations;
-  {
-    Progress progress("reading the log", "entries", bounds.last + 1 - bounds.first);
-    RAFTKV_ASSIGN_OR_RETURN(configurations,
-                            ReadConfigurations(
-                                engine, meta, [&] { progress.Add(); },
-                                [&](const std::string& damage) { problems_.push_back(damage); }));
-  }
+  const auto add_problem = [this](const std::string& what) { problems_.push_back(what); };
+  RAFTKV_ASSIGN_OR_RETURN(const auto configurations, ReadConfigurations(engine, meta, add_problem));
   const StatusOr<store::AppliedRecord> applied = ReadApplied(engine);
   if (!applied.ok() && applied.status().code() != Code::kNotFound) {
     problems_.push_back("the applied record: " + applied.status().message());
@@ -372,10 +350,8 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory) {
   if (!history.ok()) problems_.push_back("the history: " + history.status().message());
   Json live_keys;
   if (!quick_ && applied.ok()) {
-    RAFTKV_ASSIGN_OR_RETURN(live_keys,
-                            CountLiveKeys(engine, applied->revision, [&](const Status& damage) {
-                              problems_.push_back(damage.message());
-                            }));
+    const auto damaged = [&](const Status& damage) { add_problem(damage.message()); };
+    RAFTKV_ASSIGN_OR_RETURN(live_keys, CountLiveKeys(engine, applied->revision, damaged));
   }
   const store::FamilyHandle kv = engine->kv();
   Json families = Json::array();

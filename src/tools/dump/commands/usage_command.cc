@@ -92,9 +92,9 @@ class UsageCommand : public DirectoryCommand {
       progress.Add();
       return true;
     };
-    RAFTKV_RETURN_IF_ERROR(ForEachVersion(
-        engine, DataRange::StartingWith(options_.prefix), add,
-        [this](const KeyState&, const Status& damage) { damage_.push_back(damage); }));
+    RAFTKV_RETURN_IF_ERROR(
+        ForEachVersion(engine, DataRange::StartingWith(options_.prefix), add,
+                       [this](const Status& damage) { damage_.push_back(damage); }));
     if (!key.empty()) tree.Add(key, usage);
     return tree.Finish();
   }

@@ -1,11 +1,14 @@
 #include "tools/dump/read/configurations.h"
 
+#include <fmt/core.h>
+
 #include "common/membership_codec.h"
+#include "tools/support/progress.h"
 
 namespace raftkv::tools::dump {
 
 StatusOr<std::vector<Configuration>> ReadConfigurations(
-    store::Engine* engine, const LogMeta& meta, const std::function<void()>& read,
+    store::Engine* engine, const LogMeta& meta,
     const std::function<void(const std::string&)>& damaged) {
   std::vector<Configuration> found;
   if (meta.membership.ok() && meta.before_first.ok()) {
@@ -16,29 +19,25 @@ StatusOr<std::vector<Configuration>> ReadConfigurations(
                                                             : meta.membership.status().message()));
   }
   RAFTKV_ASSIGN_OR_RETURN(const LogBounds bounds, ReadLogBounds(engine, meta));
-  if (bounds.first > bounds.last) return found;
-  RAFTKV_RETURN_IF_ERROR(
-      ForEachRecord(engine, bounds.first, bounds.last, [&](const LogRecord& record) {
-        read();
-        const std::string index = std::to_string(record.index.value());
-        if (!record.missing_to.none()) {
-          damaged("entries " + index + " to " + std::to_string(record.missing_to.value()) +
-                  " are missing");
-          return;
-        }
-        if (!record.entry.ok()) {
-          damaged("entry " + index + ": " + record.entry.status().message());
-          return;
-        }
-        if (record.entry->kind != EntryKind::kConfig) return;
-        StatusOr<Membership> membership = DecodeMembership(record.entry->payload);
-        if (!membership.ok()) {
-          damaged("the configuration in entry " + index + ": " + membership.status().message());
-          return;
-        }
-        found.push_back(
-            {{record.index, record.entry->term}, /*in_log=*/true, *std::move(membership)});
-      }));
+  Progress progress("reading the log", "entries", bounds.last + 1 - bounds.first);
+  const auto take = [&](const LogRecord& record) {
+    progress.Add();
+    const uint64_t index = record.index.value();
+    if (!record.missing_to.none()) {
+      return damaged(fmt::format("entries {} to {} are missing", index, record.missing_to.value()));
+    }
+    if (!record.entry.ok()) {
+      return damaged(fmt::format("entry {}: {}", index, record.entry.status().message()));
+    }
+    if (record.entry->kind != EntryKind::kConfig) return;
+    StatusOr<Membership> membership = DecodeMembership(record.entry->payload);
+    if (!membership.ok()) {
+      return damaged(
+          fmt::format("the configuration in entry {}: {}", index, membership.status().message()));
+    }
+    found.push_back({{record.index, record.entry->term}, /*in_log=*/true, *std::move(membership)});
+  };
+  RAFTKV_RETURN_IF_ERROR(ForEachRecord(engine, bounds.first, bounds.last, take));
   return found;
 }
 

@@ -12,9 +12,7 @@ template <typename T>
 StatusOr<T> ReadMeta(store::Engine* engine, std::string_view name,
                      StatusOr<T> (*decode)(std::string_view)) {
   std::string record;
-  const rocksdb::Status status =
-      engine->db()->Get(rocksdb::ReadOptions(), engine->raft_meta(),
-                        rocksdb::Slice(name.data(), name.size()), &record);
+  const rocksdb::Status status = engine->db()->Get({}, engine->raft_meta(), name, &record);
   RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(status, "reading " + std::string(name)));
   return decode(record);
 }
@@ -26,8 +24,9 @@ std::unique_ptr<rocksdb::Iterator> NewLogIterator(store::Engine* engine) {
   return store::OpenIterator(engine->db(), engine->raft_log(), options);
 }
 
-std::optional<Index> KeyOf(const rocksdb::Iterator& it) {
-  return wal::ParseLogKey(std::string_view(it.key().data(), it.key().size()));
+StatusOr<Index> KeyOf(const rocksdb::Iterator& it) {
+  if (const std::optional<Index> index = wal::ParseLogKey(it.key().ToStringView())) return *index;
+  return Status(Code::kCorruption, "raft_log holds a key that is not an index");
 }
 
 }  // namespace
@@ -46,9 +45,8 @@ StatusOr<LogBounds> ReadLogBounds(store::Engine* engine, const LogMeta& meta) {
   const auto it = NewLogIterator(engine);
   it->SeekToLast();
   if (it->Valid()) {
-    const std::optional<Index> last = KeyOf(*it);
-    if (!last) return Status(Code::kCorruption, "raft_log holds a key that is not an index");
-    if (*last > bounds.last) bounds.last = *last;
+    RAFTKV_ASSIGN_OR_RETURN(const Index last, KeyOf(*it));
+    if (last > bounds.last) bounds.last = last;
   }
   RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(it->status(), "looking for the end of the log"));
   return bounds;
@@ -74,25 +72,34 @@ Status ForEachRecord(store::Engine* engine, Index from, Index to,
 
 Status ForEachRecordWhile(store::Engine* engine, Index from, Index to,
                           const std::function<bool(const LogRecord&)>& each) {
+  if (from > to) return Status::Ok();
   const auto it = NewLogIterator(engine);
   Index next = from;
   for (it->Seek(wal::LogKey(from)); it->Valid(); it->Next()) {
-    const std::optional<Index> found = KeyOf(*it);
-    if (!found) return Status(Code::kCorruption, "raft_log holds a key that is not an index");
-    if (*found > to) break;
-    if (*found > next && !each({.index = next, .missing_to = *found - 1})) return Status::Ok();
-    const std::string_view raw(it->value().data(), it->value().size());
+    RAFTKV_ASSIGN_OR_RETURN(const Index found, KeyOf(*it));
+    if (found > to) break;
+    if (found > next && !each({.index = next, .missing_to = found - 1})) return Status::Ok();
+    const std::string_view raw = it->value().ToStringView();
     const bool go_on =
-        each({.index = *found, .raw = raw, .entry = wal::DecodeEntryView(*found, raw)});
+        each({.index = found, .raw = raw, .entry = wal::DecodeEntryView(found, raw)});
     // Also keeps an index that is the highest there can be from starting over at 0.
-    if (!go_on || *found == to) return Status::Ok();
-    next = *found + 1;
+    if (!go_on || found == to) return Status::Ok();
+    next = found + 1;
   }
   // A read error ends the iteration early: what is behind it is not missing but unknown.
   RAFTKV_RETURN_IF_ERROR(store::FromRocksDb(
       it->status(), "reading the log from index " + std::to_string(next.value())));
   each({.index = next, .missing_to = to});
   return Status::Ok();
+}
+
+Status ForEachReadableCommand(store::Engine* engine, Index from, Index to,
+                              const std::function<void(Index, const store::Command&)>& each) {
+  return ForEachRecord(engine, from, to, [&](const LogRecord& record) {
+    if (!record.entry.ok() || record.entry->kind != EntryKind::kCommand) return;
+    const StatusOr<store::Command> command = store::DecodeCommand(record.entry->payload);
+    if (command.ok()) each(record.index, *command);
+  });
 }
 
 }  // namespace raftkv::tools::dump

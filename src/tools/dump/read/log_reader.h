@@ -13,6 +13,7 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "store/engine/engine.h"
+#include "store/records/command.h"
 #include "wal/entry_codec.h"
 
 namespace raftkv::tools::dump {
@@ -50,5 +51,9 @@ Status ForEachRecord(store::Engine* engine, Index from, Index to,
 // Works like ForEachRecord, but stops when `each` returns false.
 Status ForEachRecordWhile(store::Engine* engine, Index from, Index to,
                           const std::function<bool(const LogRecord&)>& each);
+
+// Works like ForEachRecord, but passes over damage and over entries that are no commands.
+Status ForEachReadableCommand(store::Engine* engine, Index from, Index to,
+                              const std::function<void(Index, const store::Command&)>& each);
 
 }  // namespace raftkv::tools::dump

@@ -121,55 +121,39 @@ class NewestKeys {
 };
 
 template <typename Side>
-StatusOr<uint64_t> Merge(Side* a, Side* b, const OnDifference& on_difference) {
-  uint64_t compared = 0;
-  while (a->Valid() || b->Valid()) {
-    // Below 0: only a has it; above 0: only b.
-    const int order = !b->Valid() ? -1 : !a->Valid() ? 1 : a->key().compare(b->key());
-    if (order != 0) {
-      on_difference({std::string(order < 0 ? a->key() : b->key()), order < 0, order > 0});
-    } else if (a->value() != b->value()) {
-      on_difference({std::string(a->key()), true, true});
-    }
-    ++compared;
-    if (order <= 0) a->Next();
-    if (order >= 0) b->Next();
+StatusOr<uint64_t> Merge(Side a, Side b, const OnDifference& on_difference) {
+  for (uint64_t compared = 0;; ++compared) {
     // An end that comes of an error would make all the rest look like a difference.
-    RAFTKV_RETURN_IF_ERROR(a->status());
-    RAFTKV_RETURN_IF_ERROR(b->status());
+    RAFTKV_RETURN_IF_ERROR(a.status());
+    RAFTKV_RETURN_IF_ERROR(b.status());
+    if (!a.Valid() && !b.Valid()) return compared;
+    // Below 0: only a has it; above 0: only b.
+    const int order = !b.Valid() ? -1 : !a.Valid() ? 1 : a.key().compare(b.key());
+    if (order != 0) {
+      on_difference({std::string(order < 0 ? a.key() : b.key()), order < 0, order > 0});
+    } else if (a.value() != b.value()) {
+      on_difference({std::string(a.key()), true, true});
+    }
+    if (order <= 0) a.Next();
+    if (order >= 0) b.Next();
   }
-  RAFTKV_RETURN_IF_ERROR(a->status());
-  RAFTKV_RETURN_IF_ERROR(b->status());
-  return compared;
 }
 
 }  // namespace
 
 StatusOr<uint64_t> CompareVersions(store::Engine* a, store::Engine* b, int64_t floor,
                                    int64_t revision, const OnDifference& on_difference) {
-  Versions of_a(a, floor, revision);
-  Versions of_b(b, floor, revision);
-  RAFTKV_RETURN_IF_ERROR(of_a.status());
-  RAFTKV_RETURN_IF_ERROR(of_b.status());
-  return Merge(&of_a, &of_b, on_difference);
+  return Merge(Versions(a, floor, revision), Versions(b, floor, revision), on_difference);
 }
 
 StatusOr<uint64_t> CompareNewest(store::Engine* a, store::Engine* b,
                                  const OnDifference& on_difference) {
-  NewestKeys of_a(a);
-  NewestKeys of_b(b);
-  RAFTKV_RETURN_IF_ERROR(of_a.status());
-  RAFTKV_RETURN_IF_ERROR(of_b.status());
-  return Merge(&of_a, &of_b, on_difference);
+  return Merge(NewestKeys(a), NewestKeys(b), on_difference);
 }
 
 StatusOr<uint64_t> CompareRecords(store::Engine* a, store::Engine* b, char kind,
                                   const OnDifference& on_difference) {
-  Records of_a(a, kind);
-  Records of_b(b, kind);
-  RAFTKV_RETURN_IF_ERROR(of_a.status());
-  RAFTKV_RETURN_IF_ERROR(of_b.status());
-  return Merge(&of_a, &of_b, on_difference);
+  return Merge(Records(a, kind), Records(b, kind), on_difference);
 }
 
 }  // namespace raftkv::tools::dump

@@ -1,20 +1,14 @@
 #include "tools/dump/read/state_reader.h"
 
+#include "common/usage/prefix_end.h"
 #include "store/mvcc/whole_records.h"
+#include "tools/support/progress.h"
 
 namespace raftkv::tools::dump {
 namespace {
 
-// The first string that sorts behind all that start with `prefix`, which is not all 0xff.
-std::string Behind(std::string prefix) {
-  while (static_cast<uint8_t>(prefix.back()) == 0xff) prefix.pop_back();
-  prefix.back() = static_cast<char>(prefix.back() + 1);
-  return prefix;
-}
-
-// Calls `each` for every record in `range`, until it returns false. `what` names them in an error.
-Status Walk(store::Engine* engine, const DataRange& range, const std::string& what,
-            const RecordVisitor& each) {
+// Calls `each` for every record in `range`, until it returns false.
+Status Walk(store::Engine* engine, const DataRange& range, const RecordVisitor& each) {
   const store::FamilyHandle kv = engine->kv();
   const rocksdb::Slice end(range.end);
   rocksdb::ReadOptions options;
@@ -24,7 +18,7 @@ Status Walk(store::Engine* engine, const DataRange& range, const std::string& wh
   for (records.Seek(range.from); records.Valid(); records.Next()) {
     if (!each(records.key(), records.value())) break;
   }
-  return store::FromRocksDb(records.status(), "reading " + what);
+  return store::FromRocksDb(records.status(), "reading " + range.name);
 }
 
 }  // namespace
@@ -45,29 +39,28 @@ StatusOr<store::AppliedRecord> ReadAppliedOrInitial(store::Engine* engine) {
 
 Status ForEachKvRecord(store::Engine* engine, char kind, const RecordVisitor& each) {
   const std::string from(1, kind);
-  return Walk(engine, {from, Behind(from)}, "the records of kind '" + from + "'", each);
+  return Walk(engine, {from, PrefixEnd(from), "the records of kind '" + from + "'"}, each);
 }
 
 DataRange DataRange::StartingWith(const std::string& prefix) {
   const std::string from = store::DataKeysStartingWith(prefix);
-  return {from, Behind(from)};
+  return {from, PrefixEnd(from)};
 }
 
 DataRange DataRange::Between(const std::string& from, const std::string& end) {
   return {store::DataPrefix(from),
-          end.empty() ? Behind(store::DataKeysStartingWith("")) : store::DataPrefix(end)};
+          end.empty() ? PrefixEnd(store::DataKeysStartingWith("")) : store::DataPrefix(end)};
 }
 
-Status ForEachVersion(
-    store::Engine* engine, const DataRange& range, const std::function<bool(const KeyState&)>& each,
-    const std::function<void(const KeyState& version, const Status& damage)>& damaged) {
+Status ForEachVersion(store::Engine* engine, const DataRange& range,
+                      const std::function<bool(const KeyState&)>& each,
+                      const std::function<void(const Status&)>& damaged) {
   KeyState state;
-  return Walk(engine, range, "the keys", [&](std::string_view key, std::string_view record) {
+  return Walk(engine, range, [&](std::string_view key, std::string_view record) {
     Status status = store::DecodeDataKey(key, &state.key, &state.mod);
-    if (!status.ok()) state = KeyState();
     if (status.ok()) status = store::DecodeDataRecord(key, record, &state.record);
     if (status.ok()) return each(state);
-    damaged(state, status);
+    damaged(status);
     return true;
   });
 }
@@ -79,7 +72,7 @@ Status ForEachKey(store::Engine* engine, const DataRange& range, int64_t revisio
   // key's state, and the rest are history.
   std::string decided;
   KeyState state;
-  return Walk(engine, range, "the keys", [&](std::string_view key, std::string_view record) {
+  return Walk(engine, range, [&](std::string_view key, std::string_view record) {
     if (const Status status = store::DecodeDataKey(key, &state.key, &state.mod); !status.ok()) {
       damaged(status);
       return true;
@@ -96,16 +89,16 @@ Status ForEachKey(store::Engine* engine, const DataRange& range, int64_t revisio
   });
 }
 
-Status ForEachKey(store::Engine* engine, const std::string& prefix, int64_t revision,
-                  const std::function<void(const KeyState&)>& each,
-                  const std::function<void(const Status&)>& damaged) {
-  return ForEachKey(
-      engine, DataRange::StartingWith(prefix), revision,
-      [&](const KeyState& state) {
-        each(state);
-        return true;
-      },
-      damaged);
+StatusOr<uint64_t> CountLiveKeys(store::Engine* engine, int64_t revision,
+                                 const std::function<void(const Status&)>& damaged) {
+  uint64_t keys = 0;
+  Progress progress("counting keys", "keys");
+  const auto count = [&](const KeyState&) {
+    progress.Set(++keys);
+    return true;
+  };
+  RAFTKV_RETURN_IF_ERROR(ForEachKey(engine, DataRange::StartingWith(""), revision, count, damaged));
+  return keys;
 }
 
 }  // namespace raftkv::tools::dump

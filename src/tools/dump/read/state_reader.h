@@ -29,6 +29,7 @@ Status ForEachKvRecord(store::Engine* engine, char kind, const RecordVisitor& ea
 struct DataRange {
   std::string from;
   std::string end;
+  std::string name = "the keys";  // for an error
 
   static DataRange StartingWith(const std::string& prefix);
   // Returns the range of the user keys from `from` up to but not including `end`. An empty `end`
@@ -44,11 +45,11 @@ struct KeyState {
 };
 
 // Calls `each` for every version of every key, tombstones too, in the order of keys, newest first,
-// until it returns false. Calls `damaged`, with the key if it is known, for every record that can't
-// be decoded. Returns RocksDB's error, if there is one.
-Status ForEachVersion(
-    store::Engine* engine, const DataRange& range, const std::function<bool(const KeyState&)>& each,
-    const std::function<void(const KeyState& version, const Status& damage)>& damaged);
+// until it returns false. Calls `damaged` for every record that can't be decoded. Returns
+// RocksDB's error, if there is one.
+Status ForEachVersion(store::Engine* engine, const DataRange& range,
+                      const std::function<bool(const KeyState&)>& each,
+                      const std::function<void(const Status&)>& damaged);
 
 // Calls `each` for every key as it exists at `revision`, in key order, until it returns false, and
 // `damaged` for every record that can't be decoded. A damaged version hides its key, because
@@ -56,9 +57,8 @@ Status ForEachVersion(
 Status ForEachKey(store::Engine* engine, const DataRange& range, int64_t revision,
                   const std::function<bool(const KeyState&)>& each,
                   const std::function<void(const Status&)>& damaged);
-// Does the same as the function above, for all keys that start with `prefix`.
-Status ForEachKey(store::Engine* engine, const std::string& prefix, int64_t revision,
-                  const std::function<void(const KeyState&)>& each,
-                  const std::function<void(const Status&)>& damaged);
+// Counts the keys that ForEachKey would visit.
+StatusOr<uint64_t> CountLiveKeys(store::Engine* engine, int64_t revision,
+                                 const std::function<void(const Status&)>& damaged);
 
 }  // namespace raftkv::tools::dump

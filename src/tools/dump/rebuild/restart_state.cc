@@ -30,18 +30,17 @@ Status CheckRoomForCopy(const NodeDirectory& directory, const ScratchDirectory& 
           "there is too little room for a copy; give --scratch-dir on the node's file system"};
 }
 
-StatusOr<Json> CountServed(const RebuiltState& state, uint64_t replayed) {
+StatusOr<Json> CountServed(const RebuiltState& state) {
   const store::AppliedRecord applied = state.kv().applied();
-  uint64_t keys = 0;
   Status damage;
-  RAFTKV_RETURN_IF_ERROR(ForEachKey(
-      state.engine(), "", applied.revision, [&](const KeyState&) { ++keys; },
-      [&](const Status& found) { damage = found; }));
+  const auto damaged = [&](const Status& found) { damage = found; };
+  RAFTKV_ASSIGN_OR_RETURN(const uint64_t keys,
+                          CountLiveKeys(state.engine(), applied.revision, damaged));
   RAFTKV_RETURN_IF_ERROR(damage);
   return Json{{"live_keys", keys},
               {"revision", applied.revision},
               {"leases", applied.leases},
-              {"replayed", replayed}};
+              {"replayed", state.replayed()}};
 }
 
 StatusOr<Json> ReplayAndCount(const std::string& path, const ScratchDirectory& scratch) {
@@ -53,10 +52,10 @@ StatusOr<Json> ReplayAndCount(const std::string& path, const ScratchDirectory& s
   RAFTKV_RETURN_IF_ERROR(CheckRoomForCopy(*directory, scratch));
   const RebuildOptions options{.target = {Target::Kind::kCertain}};
   RAFTKV_ASSIGN_OR_RETURN(const auto state, RebuiltState::Make(*directory, scratch, options));
-  RAFTKV_ASSIGN_OR_RETURN(Json restart, CountServed(*state, state->replayed()));
+  RAFTKV_ASSIGN_OR_RETURN(Json restart, CountServed(*state));
   if (state->kv().applied().position.index < log.last) {
     RAFTKV_RETURN_IF_ERROR(state->ApplyRest(*directory));
-    RAFTKV_ASSIGN_OR_RETURN(restart["whole_log"], CountServed(*state, state->replayed()));
+    RAFTKV_ASSIGN_OR_RETURN(restart["whole_log"], CountServed(*state));
   }
   return restart;
 }

@@ -74,19 +74,18 @@ StatusOr<std::optional<Index>> Timeline::IndexAt(int64_t time_ms) const {
   store::Engine* const log = directory_->engine();
   RAFTKV_ASSIGN_OR_RETURN(const LogBounds bounds, ReadLogBounds(log, ReadLogMeta(log)));
   std::optional<Index> found;
-  if (cluster.calendar.empty() || bounds.first > bounds.last) return found;
+  if (cluster.calendar.empty()) return found;
   uint64_t clock_ms = 0;
   bool is_past = false;
   // Damage is passed over, because building the state checks the whole log.
-  RAFTKV_RETURN_IF_ERROR(ForEachRecord(log, bounds.first, bounds.last, [&](const LogRecord& each) {
-    if (is_past || !each.entry.ok() || each.entry->kind != EntryKind::kCommand) return;
-    const StatusOr<store::Command> command = store::DecodeCommand(each.entry->payload);
-    if (!command.ok()) return;
-    clock_ms = std::max(clock_ms, command->time_ms);
-    is_past = cluster.calendar.TimeOfEntry(each.index, clock_ms) > time_ms;
+  const auto take = [&](Index index, const store::Command& command) {
+    if (is_past) return;
+    clock_ms = std::max(clock_ms, command.time_ms);
+    is_past = cluster.calendar.TimeOfEntry(index, clock_ms) > time_ms;
     // Nothing says how long the cluster was down before its first note.
-    if (!is_past && clock_ms >= cluster.calendar.first_clock_ms()) found = each.index;
-  }));
+    if (!is_past && clock_ms >= cluster.calendar.first_clock_ms()) found = index;
+  };
+  RAFTKV_RETURN_IF_ERROR(ForEachReadableCommand(log, bounds.first, bounds.last, take));
   if (!is_past) found.reset();
   return found;
 }

@@ -43,7 +43,7 @@ class LogVerifier {
     first_ = bounds->first;
     applied_ = ReadApplied(engine_);
     if (meta_.before_first.ok()) last_term_ = meta_.before_first->term;
-    if (first_ <= last_) ReadEntries();
+    ReadEntries();
     findings_->Done(kLog, first_ > last_ ? "it is empty"
                                          : std::to_string(entries_) + " entries, index " +
                                                Text(first_) + " to " + Text(last_));
