@@ -1,11 +1,48 @@
 #include "tools/dump/facts.h"
 
-#include <ctime>
+#include <absl/time/time.h>
+#include <fmt/core.h>
 
 #include "rpc.pb.h"
+#include "store/tables/auth_reader.h"
+#include "tools/dump/read/history_reader.h"
+#include "tools/dump/read/state_reader.h"
+#include "tools/support/history_json.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
+
+StatusOr<NodeFacts> ReadNodeFacts(const NodeDirectory& directory, store::Engine* state) {
+  const LogMeta log = ReadLogMeta(directory.engine());
+  RAFTKV_ASSIGN_OR_RETURN(const LogBounds bounds, ReadLogBounds(directory.engine(), log));
+  RAFTKV_ASSIGN_OR_RETURN(const auto last_term, ReadLastTerm(directory.engine(), bounds));
+  return NodeFacts{.log = log,
+                   .bounds = bounds,
+                   .last_term = last_term,
+                   .history = ReadHistory(directory),
+                   .applied = ReadApplied(state),
+                   .cluster = store::ReadClusterState(state->db(), state->kv()),
+                   .auth = store::ReadAuthState(state->db(), state->kv())};
+}
+
+Json IdentityJson(const NodeDirectory& directory, const NodeFacts& facts) {
+  const store::NodeIdentity& identity = directory.engine()->identity();
+  // The format is 2 once a value is kept apart, which the applied record says.
+  const bool has_apart = facts.applied.ok() && facts.applied->layout != store::ValueLayout::kInline;
+  return {{"format_version", has_apart ? 2 : identity.format_version},
+          {"cluster_id", IdText(identity.cluster.value())},
+          {"node_id", IdText(identity.node.value())},
+          {"node_name", identity.node_name},
+          {"history", facts.history.ok() ? ClusterHistoryJson(*facts.history) : Json(nullptr)},
+          {"hard_state", HardStateJson(facts.log.hard_state)}};
+}
+
+Json LogJson(const NodeFacts& facts) {
+  const bool empty = facts.bounds.first > facts.bounds.last;
+  return {{"first", empty ? Json(nullptr) : Json(facts.bounds.first.value())},
+          {"last", empty ? Json(nullptr) : Json(facts.bounds.last.value())},
+          {"last_term", facts.last_term ? Json(facts.last_term->value()) : Json(nullptr)}};
+}
 
 Json PositionJson(const LogPosition& position) {
   return {{"index", position.index.value()}, {"term", position.term.value()}};
@@ -16,12 +53,6 @@ Json HardStateJson(const StatusOr<HardState>& state) {
   return {{"term", state->term.value()},
           {"vote", state->vote.none() ? Json(nullptr) : Json(IdText(state->vote.value()))},
           {"commit", state->commit.value()}};
-}
-
-uint32_t FormatVersion(const store::NodeIdentity& identity,
-                       const StatusOr<store::AppliedRecord>& applied) {
-  const bool has_apart = applied.ok() && applied->layout != store::ValueLayout::kInline;
-  return has_apart ? 2 : identity.format_version;
 }
 
 Json AppliedJson(const StatusOr<store::AppliedRecord>& applied, const TimeOfDay& times) {
@@ -90,24 +121,14 @@ std::string Words(const Json& json) {
 }
 
 void AppendLine(const std::string& label, const std::string& words, std::string* text) {
-  constexpr size_t kLabelWidth = 18;
   if (!text->empty()) text->push_back('\n');
-  text->append(label);
-  text->append(label.size() < kLabelWidth ? kLabelWidth - label.size() : 1, ' ');
-  text->append(words);
+  text->append(fmt::format("{:<17} {}", label, words));
 }
 
 std::string TimeText(uint64_t ms_since_epoch) {
-  const auto seconds = static_cast<time_t>(ms_since_epoch / 1000);
-  struct tm utc = {};
-  char text[64];
-  // A damaged or foreign clock may be beyond any calendar.
-  if (gmtime_r(&seconds, &utc) == nullptr ||
-      strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &utc) == 0) {
-    return std::to_string(ms_since_epoch) + " ms";
-  }
-  const std::string ms = std::to_string(1000 + ms_since_epoch % 1000).substr(1);
-  return std::string(text) + "." + ms + "Z";
+  const absl::Time time = absl::UnixEpoch() + absl::Seconds(ms_since_epoch / 1000) +
+                          absl::Milliseconds(ms_since_epoch % 1000);
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", time, absl::UTCTimeZone());
 }
 
 }  // namespace raftkv::tools::dump

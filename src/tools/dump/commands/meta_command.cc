@@ -1,35 +1,17 @@
-#include <optional>
 
 #include "store/records/mvcc.h"
-#include "store/tables/auth_reader.h"
-#include "store/tables/cluster_state.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/describe.h"
 #include "tools/dump/facts.h"
 #include "tools/dump/read/history_reader.h"
 #include "tools/dump/read/log_reader.h"
-#include "tools/dump/read/state_reader.h"
 #include "tools/support/text.h"
 #include "wal/keys.h"
 #include "wal/log_store.h"
 
 namespace raftkv::tools::dump {
 namespace {
-
-// Everything the command shows, read before anything is printed.
-struct Meta {
-  store::NodeIdentity identity;
-  StatusOr<ClusterHistory> history = Status(Code::kNotFound, "not read");
-  LogMeta log;
-  LogBounds bounds;
-  StatusOr<raft::Lineage> lineage = raft::Lineage();
-  std::optional<Term> last_term;
-  StatusOr<store::AppliedRecord> applied = Status(Code::kNotFound, "nothing was flushed");
-  // What the applied state knows of the cluster, as of the applied record.
-  StatusOr<store::ClusterState> cluster = Status(Code::kNotFound, "not read");
-  StatusOr<store::AuthState> auth = Status(Code::kNotFound, "not read");
-};
 
 // Directories of version 0.4.0 and older have no such record.
 StatusOr<raft::Lineage> ReadStoredLineage(store::Engine* engine) {
@@ -70,33 +52,26 @@ Json FamiliesJson(store::Engine* engine) {
   return json;
 }
 
-Json ToJson(const NodeDirectory& directory, const Meta& meta) {
-  const bool empty = meta.bounds.first > meta.bounds.last;
-  Json log{{"first", empty ? Json(nullptr) : Json(meta.bounds.first.value())},
-           {"last", empty ? Json(nullptr) : Json(meta.bounds.last.value())},
-           {"last_term", meta.last_term ? Json(meta.last_term->value()) : Json(nullptr)},
-           {"before_first",
-            meta.log.before_first.ok() ? PositionJson(*meta.log.before_first) : Json(nullptr)}};
-  return {{"type", "meta"},
-          {"path", directory.path()},
-          {"format_version", FormatVersion(meta.identity, meta.applied)},
-          {"cluster_id", IdText(meta.identity.cluster.value())},
-          {"node_id", IdText(meta.identity.node.value())},
-          {"node_name", meta.identity.node_name},
-          {"history", HistoryJson(meta.history)},
-          {"hard_state", HardStateJson(meta.log.hard_state)},
-          {"membership",
-           meta.log.membership.ok() ? MembershipJson(*meta.log.membership) : Json(nullptr)},
-          {"log", std::move(log)},
-          {"lineage", LineageJson(meta.lineage)},
-          {"applied", AppliedJson(meta.applied, TimeOfDay(directory.engine()))},
-          {"configuration", meta.cluster.ok() && meta.cluster->configuration
-                                ? MembershipJson(*meta.cluster->configuration)
-                                : Json(nullptr)},
-          {"authentication", AuthJson(meta.auth)},
-          {"alarms", AlarmsJson(meta.cluster)},
-          {"column_families", FamiliesJson(directory.engine())},
-          {"wal", directory.live() ? Json(nullptr) : WalJson(directory.scan())}};
+Json ToJson(const NodeDirectory& directory, const NodeFacts& meta,
+            const StatusOr<raft::Lineage>& lineage) {
+  Json log = LogJson(meta);
+  log["before_first"] =
+      meta.log.before_first.ok() ? PositionJson(*meta.log.before_first) : Json(nullptr);
+  Json json{{"type", "meta"}, {"path", directory.path()}};
+  json.update(IdentityJson(directory, meta));
+  json.update(Json{{"membership", meta.log.membership.ok() ? MembershipJson(*meta.log.membership)
+                                                           : Json(nullptr)},
+                   {"log", std::move(log)},
+                   {"lineage", LineageJson(lineage)},
+                   {"applied", AppliedJson(meta.applied, TimeOfDay(directory.engine()))},
+                   {"configuration", meta.cluster.ok() && meta.cluster->configuration
+                                         ? MembershipJson(*meta.cluster->configuration)
+                                         : Json(nullptr)},
+                   {"authentication", AuthJson(meta.auth)},
+                   {"alarms", AlarmsJson(meta.cluster)},
+                   {"column_families", FamiliesJson(directory.engine())},
+                   {"wal", directory.live() ? Json(nullptr) : WalJson(directory.scan())}});
+  return json;
 }
 
 // One line a field; one line an element for lists of objects.
@@ -133,11 +108,10 @@ void ReportUnlessOk(const Status& status, const std::string& what, Report* repor
 }
 
 // What a node checks before it serves, beyond what LogStore::Recover does.
-void CheckTogether(const Meta& meta, Report* report) {
-  const auto number = [](Index index) { return std::to_string(index.value()); };
+void CheckTogether(const NodeFacts& meta, Report* report) {
   if (meta.log.hard_state.ok() && meta.log.hard_state->commit > meta.bounds.last) {
-    report->Problem("committed up to " + number(meta.log.hard_state->commit) +
-                    ", but the log ends at " + number(meta.bounds.last));
+    report->Problem("committed up to " + Text(meta.log.hard_state->commit) +
+                    ", but the log ends at " + Text(meta.bounds.last));
   }
   if (!meta.applied.ok()) {
     // Before the first flush there is no record, and that is fine.
@@ -147,13 +121,13 @@ void CheckTogether(const Meta& meta, Report* report) {
     return;
   }
   if (meta.applied->position.index > meta.bounds.last) {
-    report->Problem("applied up to " + number(meta.applied->position.index) +
-                    ", but the log ends at " + number(meta.bounds.last));
+    report->Problem("applied up to " + Text(meta.applied->position.index) +
+                    ", but the log ends at " + Text(meta.bounds.last));
   }
 }
 
 // The term of the applied entry must be the one the log has there.
-Status CheckAppliedTerm(store::Engine* engine, const Meta& meta, Report* report) {
+Status CheckAppliedTerm(store::Engine* engine, const NodeFacts& meta, Report* report) {
   if (!meta.applied.ok()) return Status::Ok();
   const LogPosition applied = meta.applied->position;
   if (applied.index < meta.bounds.first || applied.index > meta.bounds.last) return Status::Ok();
@@ -189,18 +163,9 @@ class MetaCommand : public DirectoryCommand {
 
 Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   store::Engine* const engine = directory.engine();
-  Meta meta;
-  meta.identity = engine->identity();
-  meta.history = ReadHistory(directory);
-  meta.log = ReadLogMeta(engine);
-  meta.lineage = ReadStoredLineage(engine);
-  RAFTKV_ASSIGN_OR_RETURN(meta.bounds, ReadLogBounds(engine, meta.log));
-  RAFTKV_ASSIGN_OR_RETURN(meta.last_term, ReadLastTerm(engine, meta.bounds));
-  store::Engine* const state = StateOf(directory);
-  meta.applied = ReadApplied(state);
-  meta.cluster = store::ReadClusterState(state->db(), state->kv());
-  meta.auth = store::ReadAuthState(state->db(), state->kv());
-  const Json json = ToJson(directory, meta);
+  RAFTKV_ASSIGN_OR_RETURN(const NodeFacts meta, ReadNodeFacts(directory, StateOf(directory)));
+  const StatusOr<raft::Lineage> lineage = ReadStoredLineage(engine);
+  const Json json = ToJson(directory, meta, lineage);
   report->Print(MetaText(json), json);
 
   ReportUnlessOk(meta.log.hard_state.status(), "the hard state", report);
@@ -209,7 +174,7 @@ Status MetaCommand::RunOn(const NodeDirectory& directory, Report* report) {
   ReportUnlessOk(meta.cluster.status(), "the applied configuration and alarms", report);
   ReportUnlessOk(meta.auth.status(), "the users and roles", report);
   ReportUnlessOk(meta.history.status(), "the history", report);
-  ReportUnlessOk(meta.lineage.status(), "the lineage", report);
+  ReportUnlessOk(lineage.status(), "the lineage", report);
   CheckTogether(meta, report);
   RAFTKV_RETURN_IF_ERROR(CheckAppliedTerm(engine, meta, report));
   if (!quick_) {

@@ -2,14 +2,13 @@
 #include <filesystem>
 #include <fstream>
 #include <memory>
-#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <rocksdb/metadata.h>
 
 #include "datadir/markers.h"
-#include "store/tables/auth_reader.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/describe.h"
@@ -42,15 +41,6 @@ Json FamilyJson(store::Engine* engine, rocksdb::ColumnFamilyHandle* handle) {
           // In memory here, because a start replays it from the WAL.
           {"wal_bytes", engine->IntProperty(handle, "rocksdb.cur-size-all-mem-tables")},
           {"levels", levels}};
-}
-
-Json LogJson(const LogMeta& meta, const LogBounds& bounds, const std::optional<Term>& last_term) {
-  const bool empty = bounds.first > bounds.last;
-  return {{"first", empty ? Json(nullptr) : Json(bounds.first.value())},
-          {"last", empty ? Json(nullptr) : Json(bounds.last.value())},
-          {"last_term", last_term ? Json(last_term->value()) : Json(nullptr)},
-          {"commit_floor",
-           meta.hard_state.ok() ? Json(meta.hard_state->commit.value()) : Json(nullptr)}};
 }
 
 // The newest configuration, and where it comes from.
@@ -312,18 +302,18 @@ Json SummaryCommand::RestartJson(const Json& summary) const {
 Json SummaryCommand::StartJson(const NodeDirectory& directory) {
   // A running node has started, and what it writes meanwhile would look like a contradiction.
   if (quick_ || directory.live()) return nullptr;
-  const StatusOr<StartOutlook> outlook = ForeseeStart(directory.path(), directory.engine());
+  const StatusOr<datadir::Recovered> outlook = ForeseeStart(directory.path(), directory.engine());
   if (!outlook.ok()) {
     problems_.push_back("a node would not start: " + outlook.status().message());
     return {{"would_start", false}, {"why", outlook.status().message()}};
   }
-  const Index applied = outlook->applied.position.index;
+  const Index applied = outlook->kv_store->applied().position.index;
   const wal::StartVerdict& verdict = outlook->verdict;
   if (!verdict.lost.empty()) problems_.push_back(verdict.lost);
   return {{"would_start", true},
-          {"entries_to_replay", outlook->replay_to - applied},
+          {"entries_to_replay", outlook->ReplayTo() - applied},
           {"replay_from", applied.value() + 1},
-          {"replay_to", outlook->replay_to.value()},
+          {"replay_to", outlook->ReplayTo().value()},
           {"hard_state_from_fence",
            verdict.forgot_vote ? HardStateJson(verdict.hard_state) : Json(nullptr)},
           {"lost_acknowledged", verdict.lost.empty() ? Json(nullptr) : Json(verdict.lost)}};
@@ -331,23 +321,18 @@ Json SummaryCommand::StartJson(const NodeDirectory& directory) {
 
 StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory) {
   store::Engine* const engine = directory.engine();
-  const LogMeta meta = ReadLogMeta(engine);
-  RAFTKV_ASSIGN_OR_RETURN(const LogBounds bounds, ReadLogBounds(engine, meta));
-  RAFTKV_ASSIGN_OR_RETURN(const std::optional<Term> last_term, ReadLastTerm(engine, bounds));
+  RAFTKV_ASSIGN_OR_RETURN(const NodeFacts facts, ReadNodeFacts(directory, engine));
   const auto add_problem = [this](const std::string& what) { problems_.push_back(what); };
-  RAFTKV_ASSIGN_OR_RETURN(const auto configurations, ReadConfigurations(engine, meta, add_problem));
-  const StatusOr<store::AppliedRecord> applied = ReadApplied(engine);
-  if (!applied.ok() && applied.status().code() != Code::kNotFound) {
-    problems_.push_back("the applied record: " + applied.status().message());
-  }
-  const StatusOr<store::ClusterState> cluster = store::ReadClusterState(engine->db(), engine->kv());
-  if (!cluster.ok()) {
-    problems_.push_back("the applied configuration and alarms: " + cluster.status().message());
-  }
-  const StatusOr<store::AuthState> auth = store::ReadAuthState(engine->db(), engine->kv());
-  if (!auth.ok()) problems_.push_back("the users and roles: " + auth.status().message());
-  const StatusOr<ClusterHistory> history = ReadHistory(directory);
-  if (!history.ok()) problems_.push_back("the history: " + history.status().message());
+  RAFTKV_ASSIGN_OR_RETURN(const auto configurations,
+                          ReadConfigurations(engine, facts.log, add_problem));
+  const auto check = [&](const Status& status, const std::string& what) {
+    if (!status.ok()) add_problem(what + ": " + status.message());
+  };
+  const StatusOr<store::AppliedRecord>& applied = facts.applied;
+  if (applied.status().code() != Code::kNotFound) check(applied.status(), "the applied record");
+  check(facts.cluster.status(), "the applied configuration and alarms");
+  check(facts.auth.status(), "the users and roles");
+  check(facts.history.status(), "the history");
   Json live_keys;
   if (!quick_ && applied.ok()) {
     const auto damaged = [&](const Status& damage) { add_problem(damage.message()); };
@@ -358,25 +343,21 @@ StatusOr<Json> SummaryCommand::Read(const NodeDirectory& directory) {
   for (auto* const handle : {engine->raft_meta(), engine->raft_log(), kv.get()}) {
     families.push_back(FamilyJson(engine, handle));
   }
-  const store::NodeIdentity& identity = engine->identity();
-  return Json{{"type", "summary"},
-              {"path", directory.path()},
-              {"live", directory.live()},
-              {"format_version", FormatVersion(identity, applied)},
-              {"cluster_id", IdText(identity.cluster.value())},
-              {"node_id", IdText(identity.node.value())},
-              {"node_name", identity.node_name},
-              {"history", HistoryJson(history)},
-              {"hard_state", HardStateJson(meta.hard_state)},
-              {"membership", NewestConfiguration(configurations)},
-              {"log", LogJson(meta, bounds, last_term)},
-              {"applied", AppliedJson(applied, TimeOfDay(engine))},
-              {"live_keys", live_keys},
-              {"authentication", AuthJson(auth)},
-              {"alarms", AlarmsJson(cluster)},
-              {"column_families", families},
-              {"wal", directory.live() ? Json(nullptr) : WalJson(directory.scan())},
-              {"start", StartJson(directory)}};
+  Json json{{"type", "summary"}, {"path", directory.path()}, {"live", directory.live()}};
+  json.update(IdentityJson(directory, facts));
+  Json log = LogJson(facts);
+  log["commit_floor"] =
+      facts.log.hard_state.ok() ? Json(facts.log.hard_state->commit.value()) : Json(nullptr);
+  json.update(Json{{"membership", NewestConfiguration(configurations)},
+                   {"log", std::move(log)},
+                   {"applied", AppliedJson(applied, TimeOfDay(engine))},
+                   {"live_keys", live_keys},
+                   {"authentication", AuthJson(facts.auth)},
+                   {"alarms", AlarmsJson(facts.cluster)},
+                   {"column_families", families},
+                   {"wal", directory.live() ? Json(nullptr) : WalJson(directory.scan())},
+                   {"start", StartJson(directory)}});
+  return json;
 }
 
 Status SummaryCommand::RunOn(const NodeDirectory& directory, Report* report) {

@@ -126,7 +126,7 @@ class Verifier {
   }
 
   void Start(Findings* findings) {
-    const StatusOr<StartOutlook> outlook = ForeseeStart(path_, engine_.get());
+    const StatusOr<datadir::Recovered> outlook = ForeseeStart(path_, engine_.get());
     const Status status = outlook.status();
     if (status.code() == Code::kFailedPrecondition) {
       findings->Note("start", {}, "a start refuses: " + status.message());
@@ -135,7 +135,7 @@ class Verifier {
     } else {
       ComparePromises(outlook->verdict, findings);
     }
-    const bool has_fence = outlook.ok() && outlook->has_fence;
+    const bool has_fence = outlook.ok() && outlook->found_fence;
     findings->Done("start", has_fence ? "what a start checks of log, state and fence"
                                       : "what a start checks of log and state");
   }

@@ -2,7 +2,6 @@
 
 #include "datadir/history_record.h"
 #include "store/tables/cluster_state.h"
-#include "tools/support/history_json.h"
 
 namespace raftkv::tools::dump {
 
@@ -16,10 +15,6 @@ StatusOr<ClusterHistory> ReadHistory(const NodeDirectory& directory) {
   // A member stores an id or a rollback that it has learned from the log only at its next start.
   const auto published = datadir::PublishedHistory(stored.cluster, *members);
   return published && datadir::AdoptsPublished(stored, *published) ? *published : stored;
-}
-
-Json HistoryJson(const StatusOr<ClusterHistory>& history) {
-  return history.ok() ? ClusterHistoryJson(*history) : Json(nullptr);
 }
 
 std::string HistoryText(const Json& history) {

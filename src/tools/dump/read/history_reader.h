@@ -13,8 +13,7 @@ namespace raftkv::tools::dump {
 // An id that the cluster has got during the node's last run is found only once it is flushed.
 StatusOr<ClusterHistory> ReadHistory(const NodeDirectory& directory);
 
-// Returns null for an error.
-Json HistoryJson(const StatusOr<ClusterHistory>& history);
+// Takes the result of ClusterHistoryJson, or null.
 std::string HistoryText(const Json& history);
 
 }  // namespace raftkv::tools::dump
