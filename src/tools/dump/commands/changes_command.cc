@@ -59,7 +59,7 @@ class ChangesCommand : public Command {
         ->expected(1)
         ->allow_extra_args(false)
         ->take_all();
-    app()->add_flag("--hex-input", hex_input_, "Prefixes and patterns are hexadecimal");
+    AddHexInput("Prefixes and patterns are hexadecimal");
     cli::AddPointOption(app(), "--since", &since_, "From this point on");
     cli::AddPointOption(app(), "--until", &until_, "Up to this point");
     app()->add_option("--grep", query_.grep, "Only if the old or the new value contains this");
@@ -77,9 +77,7 @@ class ChangesCommand : public Command {
  private:
   Status Prepare() override {
     for (auto* const words : {&query_.keys.keys, &query_.keys.patterns}) {
-      for (std::string& word : *words) {
-        if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&word));
-      }
+      for (std::string& word : *words) RAFTKV_RETURN_IF_ERROR(ApplyHexInput(&word));
     }
     if (since_)
       query_.since = since_->is_newest() ? PastPoint{.time_ms = NowMs()} : PastPoint(*since_);
@@ -161,7 +159,6 @@ class ChangesCommand : public Command {
   ChangeQuery query_;
   std::optional<cli::GivenPoint> since_;
   std::optional<cli::GivenPoint> until_;
-  bool hex_input_ = false;
   ReplayFlags replay_;
 };
 

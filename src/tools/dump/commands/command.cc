@@ -28,9 +28,8 @@ Command::Command(CLI::App* parent, const About& about)
   app_->footer("Example:\n  " + about.example);
 }
 
-void Command::AddDirectory(std::string* path, const std::string& name,
-                           const std::string& description) {
-  app_->add_option(name, *path, description)->required();
+void Command::AddDirectory(std::string* path) {
+  app_->add_option("dir", *path, "The node's --data-dir")->required();
   directories_.push_back(path);
 }
 
@@ -130,7 +129,8 @@ Status Command::ReportSalvage(Report* report) const {
   return Status::Ok();
 }
 
-Status Command::FromHexInput(std::string* key) {
+Status Command::ApplyHexInput(std::string* key) const {
+  if (!hex_input_) return Status::Ok();
   const std::optional<std::string> bytes = FromHex(*key);
   if (!bytes) return Status(Code::kInvalidArgument, "'" + *key + "' is not hexadecimal");
   *key = *bytes;

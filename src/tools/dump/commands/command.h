@@ -55,8 +55,7 @@ class Command {
   CLI::App* app() { return app_; }
 
   // Adds the node's --data-dir as a required positional argument.
-  void AddDirectory(std::string* path, const std::string& name = "dir",
-                    const std::string& description = "The node's --data-dir");
+  void AddDirectory(std::string* path);
 
   // Works like AddDirectory, and also takes a backup or etcd's files. `input` is loaded before Run.
   void AddInput(Input* input, const std::string& name = "dir");
@@ -80,8 +79,9 @@ class Command {
   // Returns null without --decode.
   const decode::Decoder* decoder() const { return decode_.decoder(); }
 
-  // Decodes a key from hexadecimal in place, for --hex-input.
-  static Status FromHexInput(std::string* key);
+  void AddHexInput(const std::string& help) { app_->add_flag("--hex-input", hex_input_, help); }
+  // Decodes a key from hexadecimal in place, if --hex-input was given.
+  Status ApplyHexInput(std::string* key) const;
 
  private:
   // Checks the options (an error means exit code 2). Called first, in the parent process, so
@@ -109,6 +109,7 @@ class Command {
   bool salvages_ = false;
   std::vector<std::string> fill_from_;
   bool allows_etcd_ = false;
+  bool hex_input_ = false;
   DecodeFlags decode_;
   const std::string* scratch_parent_ = nullptr;
 };

@@ -93,7 +93,7 @@ class ExportCommand : public DirectoryCommand {
         ->check(CLI::IsMember({"jsonl", "etcdctl"}))
         ->capture_default_str();
     options->add_option("--prefix", prefix_, "Only keys with this prefix");
-    options->add_flag("--hex-input", hex_input_, "The prefix is hexadecimal");
+    AddHexInput("The prefix is hexadecimal");
     flags_.AddTo(options, /*to_is_required=*/false);
     AddSalvage();
     ConvertIn(&flags_.scratch_parent());
@@ -109,7 +109,6 @@ class ExportCommand : public DirectoryCommand {
   std::string out_;
   std::string form_ = "jsonl";
   std::string prefix_;
-  bool hex_input_ = false;
   RebuildFlags flags_;
   ExportEnd end_;
   std::vector<std::string> damage_;
@@ -123,7 +122,7 @@ Status ExportCommand::PrepareOptions() {
     inputs.insert(inputs.end(), fill_from().begin(), fill_from().end());
     RAFTKV_RETURN_IF_ERROR(CheckKeepsInputs("--out", out_, inputs));
   }
-  if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&prefix_));
+  RAFTKV_RETURN_IF_ERROR(ApplyHexInput(&prefix_));
   RAFTKV_RETURN_IF_ERROR(flags_.Prepare());
   AimBackupAt(flags_.BackupTarget());
   return Status::Ok();
@@ -135,10 +134,8 @@ Status ExportCommand::RunOn(const NodeDirectory& directory, Report* report) {
                           ReadAppliedOrInitial(directory.engine()));
   // An older revision may still be there as such, without any replay.
   const Target& target = flags_.options().target;
-  const auto revision = static_cast<int64_t>(target.value);
-  if (target.kind == Target::Kind::kRevision && revision <= stored.revision &&
-      revision >= stored.compact_revision && flags_.options().snapshot_file.empty()) {
-    return Write(directory.engine(), stored, revision, report);
+  if (flags_.IsTargetIn(stored)) {
+    return Write(directory.engine(), stored, static_cast<int64_t>(target.value), report);
   }
   RAFTKV_ASSIGN_OR_RETURN(const auto state,
                           RebuiltState::Make(directory, flags_.scratch(), flags_.options()));

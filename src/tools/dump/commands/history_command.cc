@@ -63,7 +63,7 @@ class HistoryCommand : public DirectoryCommand {
                                               "with the log entries that wrote them",
                                .example = "raftkv-dump history data/n1 config/limits"}) {
     this->app()->add_option("key", key_, "The key")->required();
-    this->app()->add_flag("--hex-input", hex_input_, "The key is hexadecimal");
+    AddHexInput("The key is hexadecimal");
     this->app()->add_flag("--values", values_, "Show the values too");
     AddDecode()->excludes("--values");
     flags_.AddTo(this->app(), /*to_is_required=*/false);
@@ -78,8 +78,6 @@ class HistoryCommand : public DirectoryCommand {
   Status ReadLog(const NodeDirectory& directory, Report* report);
   Status ReadVersions(store::Engine* engine, Report* report);
   Status Replay(const NodeDirectory& directory);
-  bool IsTargetStored();
-  void DropTheLater();
   Status ReadTimes(const NodeDirectory& directory, Report* report);
   void MatchTheOlder();
   void FindEndedLeases();
@@ -89,7 +87,6 @@ class HistoryCommand : public DirectoryCommand {
   std::string ByText(const Version& version) const;
 
   std::string key_;
-  bool hex_input_ = false;
   bool values_ = false;
   RebuildFlags flags_;
 
@@ -104,7 +101,7 @@ class HistoryCommand : public DirectoryCommand {
 };
 
 Status HistoryCommand::PrepareOptions() {
-  if (hex_input_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&key_));
+  RAFTKV_RETURN_IF_ERROR(ApplyHexInput(&key_));
   RAFTKV_RETURN_IF_ERROR(flags_.Prepare());
   AimBackupAt(flags_.BackupTarget());
   return Status::Ok();
@@ -116,14 +113,17 @@ Status HistoryCommand::RunOn(const NodeDirectory& directory, Report* report) {
   RAFTKV_RETURN_IF_ERROR(ReadLog(directory, report));
   if (const Status status = Replay(directory); status.code() == Code::kCorruption) {
     report->Problem("what the log adds to the stored state can't be had: " + status.message());
-  } else if (status.code() == Code::kOutOfRange && IsTargetStored()) {
+  } else if (status.code() == Code::kOutOfRange && flags_.IsTargetIn(state_)) {
     state_.revision = static_cast<int64_t>(flags_.options().target.value);
   } else if (!status.ok()) {
     return status;
   }
   MatchTheOlder();
   FindEndedLeases();
-  if (!flags_.options().target.IsNewest()) DropTheLater();
+  if (!flags_.options().target.IsNewest()) {
+    // The stored state may be newer than the target.
+    versions_.erase(versions_.lower_bound({state_.revision + 1, 0}), versions_.end());
+  }
   // Damage that was reported already is the likely reason, and the versions are worth showing.
   if (const Status status = ReadTimes(directory, report); !status.ok() && report->problems() == 0) {
     if (status.code() != Code::kCorruption) return status;
@@ -257,19 +257,6 @@ Status HistoryCommand::Replay(const NodeDirectory& directory) {
     version->second.certain = true;
   }
   return Status::Ok();
-}
-
-// An older revision needs no log as long as it is not compacted.
-bool HistoryCommand::IsTargetStored() {
-  const RebuildOptions& options = flags_.options();
-  const auto revision = static_cast<int64_t>(options.target.value);
-  return options.target.kind == Target::Kind::kRevision && options.snapshot_file.empty() &&
-         revision >= state_.compact_revision && revision <= state_.revision;
-}
-
-// The stored state may be newer than the target.
-void HistoryCommand::DropTheLater() {
-  versions_.erase(versions_.lower_bound({state_.revision + 1, 0}), versions_.end());
 }
 
 Status HistoryCommand::ReadTimes(const NodeDirectory& directory, Report* report) {

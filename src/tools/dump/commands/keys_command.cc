@@ -109,7 +109,7 @@ class KeysCommand : public DirectoryCommand {
                      "('' for no end)")
         ->expected(2)
         ->excludes("--prefix");
-    options->add_flag("--hex-input", hex_input_, "Keys on the command line are hexadecimal");
+    AddHexInput("Keys on the command line are hexadecimal");
     options->add_flag("--history", history_,
                       "Show every stored version, including deletions, newest first");
     options->add_flag("--values", values_, "Show the bytes of values");
@@ -130,7 +130,6 @@ class KeysCommand : public DirectoryCommand {
 
   std::string prefix_;
   std::vector<std::string> range_;  // from, end
-  bool hex_input_ = false;
   bool history_ = false;
   bool values_ = false;
   std::optional<uint64_t> limit_;
@@ -146,10 +145,8 @@ Status KeysCommand::PrepareOptions() {
     AimBackupAt({.time_ms = at_->time_ms});
   }
   if (revision_ > 0) AimBackupAt({.revision = revision_});
-  if (hex_input_) {
-    RAFTKV_RETURN_IF_ERROR(FromHexInput(&prefix_));
-    for (std::string& key : range_) RAFTKV_RETURN_IF_ERROR(FromHexInput(&key));
-  }
+  RAFTKV_RETURN_IF_ERROR(ApplyHexInput(&prefix_));
+  for (std::string& key : range_) RAFTKV_RETURN_IF_ERROR(ApplyHexInput(&key));
   return Status::Ok();
 }
 

@@ -168,7 +168,7 @@ class LogCommand : public DirectoryCommand {
     flags->add_option("--kind", options_.kind, "Only entries of this kind")
         ->check(CLI::IsMember({"noop", "command", "config"}));
     flags->add_option("--key", options_.key, "Only commands that read or write this key");
-    flags->add_flag("--hex-input", hex_input_, "The key on the command line is hexadecimal");
+    AddHexInput("The key on the command line is hexadecimal");
     flags->add_option("--grep", options_.grep, "Only entries whose line of text contains this");
     flags->add_option("--limit", options_.limit, "Maximum number of results");
     flags->add_flag("--values", options_.values, "Show the bytes of values");
@@ -185,13 +185,11 @@ class LogCommand : public DirectoryCommand {
   Status RunWithout(const Status& why, Report* report) override;
 
   LogOptions options_;
-  bool hex_input_ = false;
 };
 
 Status LogCommand::PrepareOptions() {
   options_.decoder = decoder();
-  if (!hex_input_ || !options_.key) return Status::Ok();
-  return FromHexInput(&*options_.key);
+  return options_.key ? ApplyHexInput(&*options_.key) : Status::Ok();
 }
 
 Status LogCommand::RunOn(const NodeDirectory& directory, Report* report) {

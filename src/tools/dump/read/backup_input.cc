@@ -10,7 +10,6 @@
 #include "datadir/open.h"
 #include "tools/dump/rebuild/rebuild.h"
 
-#include "tools/dump/read/input.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -38,13 +37,6 @@ void AddBackupFlags(CLI::App* app, ctl::BackupSourceFlags* flags) {
   app->add_option(
       "--backup-history", flags->history,
       "In a continuous backup, use only the cluster history whose id begins with this text");
-}
-
-StatusOr<Json> ConvertBackup(const BackupChoice& choice, const std::string& out) {
-  return ReadBackupState(choice, out,
-                         [&out](const backup::Series&, store::SnapshotSource* snapshot) {
-                           return RestoreForReading(snapshot, out);
-                         });
 }
 
 StatusOr<Json> ReadBackupState(

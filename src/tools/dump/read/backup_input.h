@@ -21,11 +21,8 @@ bool IsContinuousBackup(const std::string& path);
 
 void AddBackupFlags(CLI::App* app, ctl::BackupSourceFlags* flags);
 
-// Restores the chosen state into the directory `out`, and describes it. The field "warnings" has
-// lines for the user.
-StatusOr<Json> ConvertBackup(const BackupChoice& choice, const std::string& out);
-
-// Does the same, but gives the state to `use`. Works in the directory `scratch`.
+// Gives the chosen state to `use`, and describes it. The field "warnings" has lines for the user.
+// Works in the directory `scratch`.
 StatusOr<Json> ReadBackupState(
     const BackupChoice& choice, const std::string& scratch,
     const std::function<Status(const backup::Series&, store::SnapshotSource*)>& use);

@@ -30,6 +30,13 @@ StatusOr<store::RestoreOptions> OptionsForReading(const std::string& out) {
   return options;
 }
 
+// Makes the directory `out` from a state, with the same cluster id and revisions.
+Status RestoreForReading(store::SnapshotSource* snapshot, const std::string& out) {
+  RAFTKV_ASSIGN_OR_RETURN(store::RestoreOptions options, OptionsForReading(out));
+  options.identity.cluster = snapshot->header().cluster;
+  return store::RestoreFrom(snapshot, options);
+}
+
 StatusOr<Json> ConvertEtcdDirectory(const std::string& path, const std::string& out,
                                     etcd::Progress* progress) {
   RAFTKV_ASSIGN_OR_RETURN(const etcd::DataDirectory directory,
@@ -86,12 +93,6 @@ std::string EtcdDirectoryOf(const std::string& path) {
   return is_member ? member.parent_path().string() : "";
 }
 
-Status RestoreForReading(store::SnapshotSource* snapshot, const std::string& out) {
-  RAFTKV_ASSIGN_OR_RETURN(store::RestoreOptions options, OptionsForReading(out));
-  options.identity.cluster = snapshot->header().cluster;
-  return store::RestoreFrom(snapshot, options);
-}
-
 std::string NodeDirectoryIn(const std::string& path) {
   const std::string own = path + "/" + etcd::kConvertedFolder;
   std::error_code error;
@@ -127,7 +128,11 @@ Status Input::Prepare(const std::string& scratch_parent, const BackupChoice& cho
 StatusOr<Json> Input::Convert() const {
   Progress shown("converting " + given_);
   if (fill_from_) return ConvertBySalvage();
-  if (is_backup_) return ConvertBackup(choice_, directory_);
+  if (is_backup_) {
+    return ReadBackupState(choice_, directory_, [this](const backup::Series&, auto* snapshot) {
+      return RestoreForReading(snapshot, directory_);
+    });
+  }
   etcd::Progress progress(shown.Renamer(), nullptr);
   const std::string etcd_directory = EtcdDirectoryOf(given_);
   return etcd_directory.empty() ? ConvertFile(given_, directory_, &progress)

@@ -23,9 +23,6 @@ std::string EtcdDirectoryOf(const std::string& path);
 // Returns whether `path` is a file, a continuous backup or etcd's directory, and no node's.
 bool NeedsConversion(const std::string& path);
 
-// Makes the directory `out` from a state, with the same cluster id and revisions.
-Status RestoreForReading(store::SnapshotSource* snapshot, const std::string& out);
-
 class Input {
  public:
   // The argument of the command line goes here.

@@ -50,6 +50,12 @@ backup::Target RebuildFlags::BackupTarget() const {
   return {.revision = static_cast<int64_t>(options_.target.value)};
 }
 
+bool RebuildFlags::IsTargetIn(const store::AppliedRecord& stored) const {
+  const auto revision = static_cast<int64_t>(options_.target.value);
+  return options_.target.kind == Target::Kind::kRevision && options_.snapshot_file.empty() &&
+         revision >= stored.compact_revision && revision <= stored.revision;
+}
+
 Status RebuildFlags::FindTarget(const NodeDirectory& directory, Report* report) {
   if (!at_ms_) return Status::Ok();
   RAFTKV_ASSIGN_OR_RETURN(const auto timeline, OpenTimeline(directory, report));

@@ -31,6 +31,9 @@ class RebuildFlags {
   // Returns the state of a continuous backup that has the target.
   backup::Target BackupTarget() const;
 
+  // Returns whether the target is a revision that `stored` still has, so that it needs no log.
+  bool IsTargetIn(const store::AppliedRecord& stored) const;
+
   RebuildOptions& options() { return options_; }
   const std::string& scratch_parent() const { return scratch_dir_; }
   const ScratchDirectory& scratch() const { return *scratch_; }
