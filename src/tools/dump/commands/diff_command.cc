@@ -68,29 +68,23 @@ Status Unreadable(const Side& side, const Status& status) {
 }
 
 Status Load(Side* side) {
-  const auto load = [&]() -> Status {
-    RAFTKV_ASSIGN_OR_RETURN(side->directory, NodeDirectory::Open(side->input->directory()));
-    RAFTKV_ASSIGN_OR_RETURN(side->history, ReadHistory(*side->directory));
-    side->meta = ReadLogMeta(side->log_engine());
-    if (!side->meta.before_first.ok()) return side->meta.before_first.status();
-    RAFTKV_ASSIGN_OR_RETURN(side->bounds, ReadLogBounds(side->log_engine(), side->meta));
-    RAFTKV_ASSIGN_OR_RETURN(side->applied, ReadAppliedOrInitial(side->log_engine()));
-    side->times = TimeOfDay(side->log_engine());
-    return Status::Ok();
-  };
-  return Unreadable(*side, load());
+  RAFTKV_ASSIGN_OR_RETURN(side->directory, NodeDirectory::Open(side->input->directory()));
+  RAFTKV_ASSIGN_OR_RETURN(side->history, ReadHistory(*side->directory));
+  side->meta = ReadLogMeta(side->log_engine());
+  if (!side->meta.before_first.ok()) return side->meta.before_first.status();
+  RAFTKV_ASSIGN_OR_RETURN(side->bounds, ReadLogBounds(side->log_engine(), side->meta));
+  RAFTKV_ASSIGN_OR_RETURN(side->applied, ReadAppliedOrInitial(side->log_engine()));
+  side->times = TimeOfDay(side->log_engine());
+  return Status::Ok();
 }
 
 Status Replay(Side* side, const ScratchDirectory& scratch, Index through) {
-  const auto replay = [&]() -> Status {
-    const Index to = std::max(side->applied.position.index, std::min(through, side->bounds.last));
-    RebuildOptions options;
-    options.target = {Target::Kind::kIndex, to.value()};
-    RAFTKV_ASSIGN_OR_RETURN(side->replayed, RebuiltState::Make(*side->directory, scratch, options));
-    RAFTKV_ASSIGN_OR_RETURN(side->applied, ReadAppliedOrInitial(side->state_engine()));
-    return Status::Ok();
-  };
-  return Unreadable(*side, replay());
+  const Index to = std::max(side->applied.position.index, std::min(through, side->bounds.last));
+  RebuildOptions options;
+  options.target = {Target::Kind::kIndex, to.value()};
+  RAFTKV_ASSIGN_OR_RETURN(side->replayed, RebuiltState::Make(*side->directory, scratch, options));
+  RAFTKV_ASSIGN_OR_RETURN(side->applied, ReadAppliedOrInitial(side->state_engine()));
+  return Status::Ok();
 }
 
 Json ToJson(const Side& side) {
@@ -358,9 +352,8 @@ class Differ {
     }
     for (const Side* side : {&a_, &b_}) {
       if (side->applied.revision > revision) {
-        Note(kState, "only " + side->name + " has revision " +
-                         Text(static_cast<uint64_t>(revision + 1)) + " to " +
-                         Text(static_cast<uint64_t>(side->applied.revision)));
+        Note(kState, fmt::format("only {} has revision {} to {}", side->name, revision + 1,
+                                 side->applied.revision));
       }
     }
     const OnDifference report = [this](const StateDifference& difference) {
@@ -407,17 +400,12 @@ class Differ {
   }
 
   void StateDiffers(const StateDifference& difference) {
-    Place place{.key = difference.key};
-    std::string user_key;
-    store::Revision revision;
-    const bool version = store::DecodeDataKey(difference.key, &user_key, &revision).ok();
-    if (version) {
-      place.key = user_key;
-      place.revision = revision;
-      if (!first_key_) first_key_ = user_key;
-      if (!first_revision_ || revision < *first_revision_) first_revision_ = revision;
+    Place place = PlaceOfRecord(difference.key);
+    if (place.revision) {
+      if (!first_key_) first_key_ = place.key;
+      if (!first_revision_ || place.revision < first_revision_) first_revision_ = place.revision;
     }
-    const std::string what = version ? "version of the key" : "record";
+    const std::string what = place.revision ? "version of the key" : "record";
     Problem(kState, std::move(place),
             difference.in_a && difference.in_b
                 ? "the " + what + " is not the same in both"
@@ -437,29 +425,27 @@ class Differ {
             "the same log makes the same limits: one of the two is not what its log made");
   }
 
+  std::string VerdictText() const {
+    if (findings_.problems() > 0) return Text(findings_.problems()) + " difference(s)";
+    if (report_->problems() > 0)
+      return agreement_ + ", but not all was readable; see the problems above";
+    if (unapplied_ == 0) return agreement_;
+    return agreement_ + "; the states lack " + Text(unapplied_) + " entries of the logs";
+  }
+
   void End() {
-    report_->Record(
-        [&] {
-          if (findings_.problems() > 0) return Text(findings_.problems()) + " difference(s)";
-          if (report_->problems() > 0)
-            return agreement_ + ", but not all was readable; see the problems above";
-          if (unapplied_ == 0) return agreement_;
-          return agreement_ + "; the states lack " + Text(unapplied_) + " entries of the logs";
-        },
-        [&] {
-          Json json{{"type", "end"}, {"differences", findings_.problems()}};
-          if (first_index_) json["first_index"] = first_index_->value();
-          if (first_key_) json["first_key"] = ToBase64(*first_key_);
-          if (first_revision_) json["first_revision"] = RevisionText(*first_revision_);
-          json["unapplied_entries"] = unapplied_;
-          if (newest_) {
-            json["newest"] = {{"keys", newest_->keys},
-                              {"only_a", newest_->only_a},
-                              {"only_b", newest_->only_b},
-                              {"changed", newest_->changed}};
-          }
-          return json;
-        });
+    Json json{{"type", "end"}, {"differences", findings_.problems()}};
+    if (first_index_) json["first_index"] = first_index_->value();
+    if (first_key_) json["first_key"] = ToBase64(*first_key_);
+    if (first_revision_) json["first_revision"] = RevisionText(*first_revision_);
+    json["unapplied_entries"] = unapplied_;
+    if (newest_) {
+      json["newest"] = {{"keys", newest_->keys},
+                        {"only_a", newest_->only_a},
+                        {"only_b", newest_->only_b},
+                        {"changed", newest_->changed}};
+    }
+    report_->Print(VerdictText(), json);
   }
 
   void Problem(const std::string& check, Place place, std::string what, std::string means) {
@@ -521,14 +507,14 @@ class DiffCommand : public Command {
   Status Run(Report* report) override {
     Side a{.name = "A", .path = input_a_.given(), .input = &input_a_};
     Side b{.name = "B", .path = input_b_.given(), .input = &input_b_};
-    for (Side* side : {&a, &b}) RAFTKV_RETURN_IF_ERROR(Load(side));
+    for (Side* side : {&a, &b}) RAFTKV_RETURN_IF_ERROR(Unreadable(*side, Load(side)));
     if (replay_) {
       const bool are_nodes = !input_a_.is_converted() && !input_b_.is_converted();
       const Index through = only_newest_ ? std::max(a.bounds.last, b.bounds.last)
                             : are_nodes  ? std::min(a.committed(), b.committed())
                                          : std::max(a.committed(), b.committed());
-      RAFTKV_RETURN_IF_ERROR(Replay(&a, *scratch_a_, through));
-      RAFTKV_RETURN_IF_ERROR(Replay(&b, *scratch_b_, through));
+      RAFTKV_RETURN_IF_ERROR(Unreadable(a, Replay(&a, *scratch_a_, through)));
+      RAFTKV_RETURN_IF_ERROR(Unreadable(b, Replay(&b, *scratch_b_, through)));
     }
     RAFTKV_RETURN_IF_ERROR(Differ(&a, &b, shown_max_, report).Run(only_newest_));
     for (const Side* side : {&a, &b}) RAFTKV_RETURN_IF_ERROR(side->directory->CheckNotRunning());

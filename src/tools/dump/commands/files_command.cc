@@ -1,5 +1,6 @@
 // raftkv-dump files: the tables of the database.
-#include <cstdio>
+
+#include <fmt/core.h>
 
 #include "common/formats/base64.h"
 #include "tools/dump/commands/commands.h"
@@ -44,34 +45,26 @@ Json FileJson(const SstFile& file, const std::string& state) {
           {"state", state}};
 }
 
-std::string RangeText(const NumberRange& range) {
-  return std::to_string(range.first) + " to " + std::to_string(range.last);
+constexpr char kFileColumns[] = "{:<12} {:<10} {:>5} {:>12} {:>10} {:>10}  {:<10}  {}";
+
+std::string ContentsText(const SstFile& file) {
+  if (file.indexes) return fmt::format("indexes {} to {}", file.indexes->first, file.indexes->last);
+  if (file.largest.empty()) return "unknown";
+  std::string keys = QuoteText(file.smallest) + " to " + QuoteText(file.largest);
+  if (!file.revisions) return keys;
+  return fmt::format("revisions {} to {}, {}", file.revisions->first, file.revisions->last, keys);
 }
 
 std::string FileText(const SstFile& file, const std::string& state) {
-  char columns[160];
-  std::snprintf(
-      columns, sizeof(columns), "%-12s %-10s %5s %12llu %10llu %10llu  %-10s ", file.name.c_str(),
-      file.family.empty() ? "?" : file.family.c_str(),
-      file.level ? std::to_string(*file.level).c_str() : "-",
-      static_cast<unsigned long long>(file.bytes), static_cast<unsigned long long>(file.entries),
-      static_cast<unsigned long long>(file.deletions + file.range_deletions), state.c_str());
-  if (file.indexes) return columns + (" indexes " + RangeText(*file.indexes));
-  if (file.largest.empty()) return std::string(columns) + " unknown";
-  std::string text = columns;
-  if (file.revisions) text += " revisions " + RangeText(*file.revisions) + ",";
-  return text + " " + QuoteText(file.smallest) + " to " + QuoteText(file.largest);
+  return fmt::format(kFileColumns, file.name, file.family.empty() ? "?" : file.family,
+                     file.level ? std::to_string(*file.level) : "-", file.bytes, file.entries,
+                     file.deletions + file.range_deletions, state, ContentsText(file));
 }
 
 std::string BlobFileText(const BlobFile& file, const std::string& state) {
-  char columns[160];
-  std::snprintf(columns, sizeof(columns), "%-12s %-10s %5s %12llu %10llu %10s  %-10s ",
-                file.name.c_str(), file.listed ? file.family.c_str() : "?", "-",
-                static_cast<unsigned long long>(file.bytes),
-                static_cast<unsigned long long>(file.values), "-", state.c_str());
-  if (!file.listed) return columns + std::string(" large values");
-  return columns + (" large values, of which " + std::to_string(file.garbage_bytes)) +
-         " bytes are not in use";
+  const std::string unused = fmt::format(", of which {} bytes are not in use", file.garbage_bytes);
+  return fmt::format(kFileColumns, file.name, file.listed ? file.family : "?", "-", file.bytes,
+                     file.values, "-", state, "large values" + (file.listed ? unused : ""));
 }
 
 Json BlobFileJson(const BlobFile& file, const std::string& state) {
@@ -139,10 +132,9 @@ Status FilesCommand::Run(Report* report) {
   RAFTKV_ASSIGN_OR_RETURN(SstListing listing, ListSstFiles(path_ + "/db"));
   if (!listing.manifest.ok()) report->Problem(listing.manifest.message());
   if (report->output().format == Format::kText) {
-    report->Print(
-        "name         family     level        bytes    entries  deletions  state       "
-        "range",
-        Json());
+    report->Print(fmt::format(kFileColumns, "name", "family", "level", "bytes", "entries",
+                              "deletions", "state", "range"),
+                  Json());
   }
   uint64_t bytes = 0;
   uint64_t unlisted = 0;
@@ -157,29 +149,21 @@ Status FilesCommand::Run(Report* report) {
     }
   }
   const uint64_t blob_bytes = ShowBlobFiles(&listing, report);
-  report->Record(
-      [&] {
-        std::string text =
-            std::to_string(listing.files.size()) + " tables, " + std::to_string(bytes) + " bytes";
-        if (!listing.blob_files.empty()) {
-          text += "; " + std::to_string(listing.blob_files.size()) + " blob files, " +
-                  std::to_string(blob_bytes) + " bytes";
-        }
-        if (unlisted > 0) {
-          text += "; " + std::to_string(unlisted) +
-                  " of them are no part of the database (a crash left them; a start removes them)";
-        }
-        return text;
-      },
-      [&] {
-        return Json{{"type", "end"},
-                    {"tables", listing.files.size()},
-                    {"bytes", bytes},
-                    {"blob_files", listing.blob_files.size()},
-                    {"blob_bytes", blob_bytes},
-                    {"unlisted", unlisted},
-                    {"problems", report->problems()}};
-      });
+  std::string text = fmt::format("{} tables, {} bytes", listing.files.size(), bytes);
+  if (!listing.blob_files.empty()) {
+    text += fmt::format("; {} blob files, {} bytes", listing.blob_files.size(), blob_bytes);
+  }
+  if (unlisted > 0) {
+    text += "; " + std::to_string(unlisted) +
+            " of them are no part of the database (a crash left them; a start removes them)";
+  }
+  report->Print(text, Json{{"type", "end"},
+                           {"tables", listing.files.size()},
+                           {"bytes", bytes},
+                           {"blob_files", listing.blob_files.size()},
+                           {"blob_bytes", blob_bytes},
+                           {"unlisted", unlisted},
+                           {"problems", report->problems()}});
   return NodeDirectory::CheckStopped(path_);
 }
 

@@ -22,6 +22,7 @@
 #include "tools/dump/read/log_reader.h"
 #include "tools/dump/read/state_reader.h"
 #include "tools/dump/rebuild/rebuild_flags.h"
+#include "tools/dump/verify/findings.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::dump {
@@ -308,35 +309,31 @@ void HistoryCommand::FindEndedLeases() {
 }
 
 void HistoryCommand::ReportLog(Report* report) const {
-  report->Record(
-      [&] {
-        std::string text = "key \"" + EscapeText(key_) + "\", log ";
-        text += bounds_.first > bounds_.last ? "empty"
-                                             : std::to_string(bounds_.first.value()) + " to " +
-                                                   std::to_string(bounds_.last.value());
-        if (bounds_.first > Index(1)) {
-          text += " (cut: entries before " + std::to_string(bounds_.first.value()) + " are gone)";
-        }
-        text += ", state at index " + std::to_string(state_.position.index.value());
-        if (input().is_converted())
-          text = "key " + QuoteText(key_) + ", state at";  // it has no log
-        text += " revision " + std::to_string(state_.revision);
-        if (state_.compact_revision > 0) {
-          text += ", compacted at revision " + std::to_string(state_.compact_revision) +
-                  " (older versions may be gone, and can't be read by clients)";
-        }
-        return text;
-      },
-      [&] {
-        Json json{{"type", "history"}, {"key", ToBase64(key_)}};
-        json["log_first"] = bounds_.first.value();
-        json["log_last"] = bounds_.last.value();
-        json["index"] = state_.position.index.value();
-        json["revision"] = state_.revision;
-        json["compact_revision"] = state_.compact_revision;
-        json["replayed_from"] = replayed_ ? Json(replayed_from_.index.value()) : Json(nullptr);
-        return json;
-      });
+  std::string text = "key " + QuoteText(key_);
+  if (input().is_converted()) {
+    text += ", state at";  // it has no log
+  } else {
+    text += bounds_.first > bounds_.last
+                ? ", log empty"
+                : ", log " + Text(bounds_.first) + " to " + Text(bounds_.last);
+    if (bounds_.first > Index(1))
+      text += " (cut: entries before " + Text(bounds_.first) + " are gone)";
+    text += ", state at index " + Text(state_.position.index);
+  }
+  text += " revision " + std::to_string(state_.revision);
+  if (state_.compact_revision > 0) {
+    text += ", compacted at revision " + std::to_string(state_.compact_revision) +
+            " (older versions may be gone, and can't be read by clients)";
+  }
+  report->Print(text, Json{{"type", "history"},
+                           {"key", ToBase64(key_)},
+                           {"log_first", bounds_.first.value()},
+                           {"log_last", bounds_.last.value()},
+                           {"index", state_.position.index.value()},
+                           {"revision", state_.revision},
+                           {"compact_revision", state_.compact_revision},
+                           {"replayed_from",
+                            replayed_ ? Json(replayed_from_.index.value()) : Json(nullptr)}});
 }
 
 std::string CandidateText(const Candidate& by) {
@@ -387,8 +384,7 @@ void HistoryCommand::ReportVersion(store::Revision revision, const Version& vers
   }
   report->Record(
       [&] {
-        std::string text = "revision " + std::to_string(revision.main);
-        if (revision.sub > 0) text += "." + std::to_string(revision.sub);
+        std::string text = "revision " + RevisionText(revision);
         if (version.tombstone) {
           text += "  deleted";
           if (version.lease != 0) text += " with lease " + ctl::LeaseIdText(version.lease);
@@ -432,13 +428,10 @@ void HistoryCommand::ReportVersion(store::Revision revision, const Version& vers
 void HistoryCommand::ReportIdle(const Candidate& candidate, Report* report) const {
   const char* const why =
       candidate.repeated ? "a retry, not applied again" : "changed nothing of the key";
-  report->Record([&] { return "  (" + CandidateText(candidate) + ": " + why + ")"; },
-                 [&] {
-                   Json json = CandidateJson(candidate);
-                   json["type"] = "entry";
-                   json["effect"] = why;
-                   return json;
-                 });
+  Json json = CandidateJson(candidate);
+  json["type"] = "entry";
+  json["effect"] = why;
+  report->Print("  (" + CandidateText(candidate) + ": " + why + ")", json);
 }
 
 }  // namespace

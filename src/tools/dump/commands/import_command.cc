@@ -2,6 +2,8 @@
 #include <chrono>
 #include <memory>
 
+#include <fmt/core.h>
+
 #include "tools/client/client.h"
 #include "tools/client/password.h"
 #include "tools/client/tls_flags.h"
@@ -109,32 +111,24 @@ Status ImportCommand::Run(Report* report) {
   }
   if (status.ok()) status = importer.Flush();
   const ImportCounts& counts = importer.counts();
-  report->Record(
-      [&] {
-        std::string text = std::to_string(counts.created) + " keys imported, " +
-                           std::to_string(counts.present) + " were there already, " +
-                           std::to_string(counts.overwritten) + " overwritten, of " +
-                           std::to_string(end.keys);
-        if (counts.leases > 0) {
-          text += "; " + std::to_string(counts.leases) +
-                  " had a lease, which is not of this cluster: they are here without";
-        }
-        if (is_behind.ok() && *is_behind) {
-          text +=
-              "; this cluster's revision is below the export's: if you move clients here from the "
-              "exported cluster, restart those that remember a revision";
-        }
-        return text;
-      },
-      [&] {
-        return Json{{"type", "imported"},
-                    {"keys", end.keys},
-                    {"created", counts.created},
-                    {"present", counts.present},
-                    {"overwritten", counts.overwritten},
-                    {"leases_left_out", counts.leases},
-                    {"revision_is_behind", is_behind.ok() && *is_behind}};
-      });
+  std::string text = fmt::format("{} keys imported, {} were there already, {} overwritten, of {}",
+                                 counts.created, counts.present, counts.overwritten, end.keys);
+  if (counts.leases > 0) {
+    text += fmt::format("; {} had a lease, which is not of this cluster: they are here without",
+                        counts.leases);
+  }
+  if (is_behind.ok() && *is_behind) {
+    text +=
+        "; this cluster's revision is below the export's: if you move clients here from the "
+        "exported cluster, restart those that remember a revision";
+  }
+  report->Print(text, Json{{"type", "imported"},
+                           {"keys", end.keys},
+                           {"created", counts.created},
+                           {"present", counts.present},
+                           {"overwritten", counts.overwritten},
+                           {"leases_left_out", counts.leases},
+                           {"revision_is_behind", is_behind.ok() && *is_behind}});
   if (!status.ok()) {
     return Status(status.code() == Code::kCorruption ? Code::kInternal : status.code(),
                   "not all was imported: " + status.message());

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <iterator>
 
+#include <absl/strings/str_replace.h>
 #include <fmt/core.h>
 
 #include "common/formats/terminal.h"
@@ -22,15 +23,7 @@ constexpr const char* kHues[] = {"#a6c8ea", "#f6c28b", "#a9d8a4", "#e8a9b4",
                                  "#c9b6e4", "#9ed9d3", "#e6d98c", "#d3b8a3"};
 
 std::string XmlText(const std::string& text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '<' || c == '>' || c == '&') {
-      out += fmt::format("&#{};", static_cast<int>(c));
-    } else {
-      out += c;
-    }
-  }
-  return out;
+  return absl::StrReplaceAll(text, {{"<", "&#60;"}, {">", "&#62;"}, {"&", "&#38;"}});
 }
 
 // Cuts UTF-8 between two letters.

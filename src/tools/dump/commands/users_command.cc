@@ -3,6 +3,8 @@
 #include <string_view>
 #include <utility>
 
+#include <absl/strings/ascii.h>
+
 #include "common/formats/base64.h"
 #include "rights.pb.h"
 #include "store/engine/kv_kinds.h"
@@ -17,16 +19,8 @@ namespace raftkv::tools::dump {
 namespace {
 
 std::string PermissionType(const authpb::Permission& permission) {
-  switch (permission.permtype()) {
-    case authpb::Permission::READ:
-      return "read";
-    case authpb::Permission::WRITE:
-      return "write";
-    case authpb::Permission::READWRITE:
-      return "readwrite";
-    default:
-      return "unknown";
-  }
+  const std::string& name = authpb::Permission::Type_Name(permission.permtype());
+  return name.empty() ? "unknown" : absl::AsciiStrToLower(name);
 }
 
 std::string KeysText(const authpb::Permission& permission) {
@@ -61,43 +55,30 @@ void ShowHead(const rights::Head& head, Report* report) {
 }
 
 void ShowRole(std::string_view name, const rights::Role& role, Report* report) {
-  report->Record(
-      [&] {
-        std::string text = "role " + QuoteText(name);
-        if (role.permissions().empty()) text += ": no permissions";
-        for (const authpb::Permission& permission : role.permissions()) {
-          text += "\n  " + PermissionType(permission) + " " + KeysText(permission);
-        }
-        return text;
-      },
-      [&] {
-        Json json{{"type", "role"}, {"name", name}, {"permissions", Json::array()}};
-        for (const authpb::Permission& permission : role.permissions()) {
-          Json one{{"permission", PermissionType(permission)}, {"key", ToBase64(permission.key())}};
-          if (!permission.range_end().empty()) one["range_end"] = ToBase64(permission.range_end());
-          json["permissions"].push_back(std::move(one));
-        }
-        return json;
-      });
+  std::string text = "role " + QuoteText(name);
+  Json json{{"type", "role"}, {"name", name}, {"permissions", Json::array()}};
+  if (role.permissions().empty()) text += ": no permissions";
+  for (const authpb::Permission& permission : role.permissions()) {
+    text += "\n  " + PermissionType(permission) + " " + KeysText(permission);
+    Json one{{"permission", PermissionType(permission)}, {"key", ToBase64(permission.key())}};
+    if (!permission.range_end().empty()) one["range_end"] = ToBase64(permission.range_end());
+    json["permissions"].push_back(std::move(one));
+  }
+  report->Print(text, json);
 }
 
 void ShowUser(std::string_view name, const rights::User& user, Report* report) {
-  report->Record(
-      [&] {
-        std::string text = "user " + QuoteText(name) + ": ";
-        if (user.roles().empty()) text += "no roles";
-        for (const std::string& role : user.roles()) {
-          text += (role == user.roles(0) ? "" : ", ") + QuoteText(role);
-        }
-        return text + (user.password_hash().empty() ? "; has no password" : "");
-      },
-      [&] {
-        Json json{{"type", "user"}, {"name", name}, {"roles", Json::array()}};
-        for (const std::string& role : user.roles()) json["roles"].push_back(role);
-        json["has_password"] = !user.password_hash().empty();
-        json["password_set_at"] = user.credential();
-        return json;
-      });
+  std::string text = "user " + QuoteText(name) + ": ";
+  if (user.roles().empty()) text += "no roles";
+  for (const std::string& role : user.roles()) {
+    text += (role == user.roles(0) ? "" : ", ") + QuoteText(role);
+  }
+  if (user.password_hash().empty()) text += "; has no password";
+  report->Print(text, Json{{"type", "user"},
+                           {"name", name},
+                           {"roles", user.roles()},
+                           {"has_password", !user.password_hash().empty()},
+                           {"password_set_at", user.credential()}});
 }
 
 Status UsersCommand::RunOn(const NodeDirectory& directory, Report* report) {

@@ -3,12 +3,15 @@
 #include <optional>
 #include <vector>
 
+#include <fmt/core.h>
+
 #include "common/formats/base64.h"
 #include "store/engine/engine_options.h"
 #include "store/files/engine_files.h"
 #include "store/files/wal_scanner.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/describe.h"
+#include "tools/dump/facts.h"
 #include "tools/dump/read/directory.h"
 #include "tools/dump/read/manifest.h"
 #include "tools/dump/read/wal_records.h"
@@ -172,73 +175,50 @@ Status WalCommand::ShowFile(const store::WalFile& file, Report* report) {
                             ShowRecord(name, record, report);
                             progress.Add();
                           }));
-  report->Record(
-      [&] {
-        std::string text = "  " + std::to_string(scan.report.records) + " records, " +
-                           std::to_string(scan.report.valid_bytes) + " of " +
-                           std::to_string(scan.report.bytes) + " bytes";
-        if (!scan.damage.empty()) {
-          text += "; at offset " + std::to_string(scan.damage_offset) + " " + scan.damage;
-          text += scan.intact_offset
-                      ? ", and intact records follow at " + std::to_string(*scan.intact_offset)
-                      : ", and nothing intact follows";
-        }
-        return text;
-      },
-      [&] {
-        Json json{{"type", "file"},
-                  {"name", name},
-                  {"bytes", scan.report.bytes},
-                  {"valid_bytes", scan.report.valid_bytes},
-                  {"records", scan.report.records}};
-        if (!scan.damage.empty()) {
-          json["damage"] = {
-              {"offset", scan.damage_offset},
-              {"what", scan.damage},
-              {"intact_offset", scan.intact_offset ? Json(*scan.intact_offset) : Json(nullptr)}};
-        }
-        return json;
-      });
+  std::string text = fmt::format("  {} records, {} of {} bytes", scan.report.records,
+                                 scan.report.valid_bytes, scan.report.bytes);
+  Json json{{"type", "file"},
+            {"name", name},
+            {"bytes", scan.report.bytes},
+            {"valid_bytes", scan.report.valid_bytes},
+            {"records", scan.report.records}};
+  if (!scan.damage.empty()) {
+    text += fmt::format("; at offset {} {}", scan.damage_offset, scan.damage);
+    text += scan.intact_offset
+                ? ", and intact records follow at " + std::to_string(*scan.intact_offset)
+                : ", and nothing intact follows";
+    json["damage"] = {
+        {"offset", scan.damage_offset},
+        {"what", scan.damage},
+        {"intact_offset", scan.intact_offset ? Json(*scan.intact_offset) : Json(nullptr)}};
+  }
+  report->Print(text, json);
   return Status::Ok();
 }
 
 // How the files end as a whole, and how far they are known to have been synced.
 void WalCommand::ShowEnd(const StatusOr<store::WalScan>& scan, Report* report) const {
   const bool torn = scan.ok() && scan->recovery == store::WalRecovery::kTornTail;
-  report->Record(
-      [&] {
-        std::string text = std::to_string(records_) + " records";
-        if (torn) {
-          text += "\na crash cut off a write in " + scan->torn_file + " at offset " +
-                  std::to_string(scan->torn_offset) + ": " + std::to_string(scan->torn_bytes) +
-                  " bytes that were not acknowledged; a start drops them";
-        }
-        if (records_ > 0) {
-          text += "\nall before the record at offset " + std::to_string(last_offset_) + " of " +
-                  last_file_ +
-                  " was synced before that one was written; whether that one was, the files don't "
-                  "say";
-        }
-        return text;
-      },
-      [&] {
-        Json json{{"type", "end"},
-                  {"records", records_},
-                  {"tail", !scan.ok() ? "damaged"
-                           : torn     ? "torn"
-                                      : "clean"}};
-        if (torn) {
-          json["torn"] = {{"file", scan->torn_file},
-                          {"offset", scan->torn_offset},
-                          {"bytes", scan->torn_bytes}};
-        }
-        if (records_ > 0) {
-          json["synced_before"] = {
-              {"file", last_file_}, {"offset", last_offset_}, {"sequence", last_sequence_}};
-        }
-        json["problems"] = report->problems();
-        return json;
-      });
+  std::string text = std::to_string(records_) + " records";
+  const char* const tail = !scan.ok() ? "damaged" : torn ? "torn" : "clean";
+  Json json{{"type", "end"}, {"records", records_}, {"tail", tail}};
+  if (torn) {
+    text += fmt::format(
+        "\na crash cut off a write in {} at offset {}: {} bytes that were not acknowledged; a "
+        "start drops them",
+        scan->torn_file, scan->torn_offset, scan->torn_bytes);
+    json["torn"] = WalJson(*scan)["torn"];
+  }
+  if (records_ > 0) {
+    text += fmt::format(
+        "\nall before the record at offset {} of {} was synced before that one was written; "
+        "whether that one was, the files don't say",
+        last_offset_, last_file_);
+    json["synced_before"] = {
+        {"file", last_file_}, {"offset", last_offset_}, {"sequence", last_sequence_}};
+  }
+  json["problems"] = report->problems();
+  report->Print(text, json);
 }
 
 Status WalCommand::Run(Report* report) {

@@ -69,6 +69,13 @@ std::string CheckText(const Json& record) {
 
 }  // namespace
 
+Place PlaceOfRecord(const std::string& key) {
+  std::string user_key;
+  store::Revision revision;
+  if (!store::DecodeDataKey(key, &user_key, &revision).ok()) return {.key = key};
+  return {.key = user_key, .revision = revision};
+}
+
 std::string RevisionText(store::Revision revision) {
   return std::to_string(revision.main) +
          (revision.sub == 0 ? "" : "." + std::to_string(revision.sub));

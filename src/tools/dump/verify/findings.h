@@ -25,6 +25,9 @@ struct Place {
   std::optional<store::Revision> revision = {};
 };
 
+// Returns the user's key and the revision if `key` is that of a version, or else just `key`.
+Place PlaceOfRecord(const std::string& key);
+
 struct Finding {
   std::string check = {};  // which part of the work: "wal", "log", "versions"...
   Place place = {};

@@ -70,14 +70,7 @@ class StateComparison {
   }
 
   void Report(const StateDifference& difference) {
-    Place place{.key = difference.key};
-    store::Revision revision;
-    std::string user_key;
-    if (store::DecodeDataKey(difference.key, &user_key, &revision).ok()) {
-      place.key = user_key;
-      place.revision = revision;
-    }
-    Problem(std::move(place),
+    Problem(PlaceOfRecord(difference.key),
             !difference.in_b   ? "the stored state has a record that its log does not make"
             : !difference.in_a ? "a record that the log makes is not in the stored state"
                                : "the record is another than the one that the log makes");
@@ -85,11 +78,7 @@ class StateComparison {
 
   void Problem(Place place, std::string what) {
     place.family = stored_->kv()->GetName();
-    findings_->Problem(
-        {kReplay, std::move(place), std::move(what),
-         "the state is not what its own log made: replicas differ",
-         "compare with another member (raftkv-dump diff); run raftkvctl member heal for the one "
-         "that is wrong. If there is no other, keep the directory and restore a backup"});
+    findings_->Problem(NotMadeByLog(std::move(place), std::move(what)));
   }
 
   void Unreadable(const Status& status) {

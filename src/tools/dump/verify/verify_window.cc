@@ -176,16 +176,11 @@ class WindowVerifier {
       candidates_ = std::move(before);
       return true;
     }
-    findings_->Problem(
-        {kReplay,
-         {.family = kv_->GetName(),
-          .key = change.put.key(),
-          .index = index,
-          .revision = store::Revision{*candidates_.rbegin(), 0}},
-         "the state does not have what this entry put",
-         "the state is not what its own log made: replicas differ",
-         "compare with another member (raftkv-dump diff); run raftkvctl member heal for the one "
-         "that is wrong. If there is no other, keep the directory and restore a backup"});
+    const Place place{.family = kv_->GetName(),
+                      .key = change.put.key(),
+                      .index = index,
+                      .revision = store::Revision{*candidates_.rbegin(), 0}};
+    findings_->Problem(NotMadeByLog(place, "the state does not have what this entry put"));
     return false;
   }
 
@@ -250,6 +245,13 @@ class WindowVerifier {
 };
 
 }  // namespace
+
+Finding NotMadeByLog(Place place, std::string what) {
+  return {kReplay, std::move(place), std::move(what),
+          "the state is not what its own log made: replicas differ",
+          "compare with another member (raftkv-dump diff); run raftkvctl member heal for the one "
+          "that is wrong. If there is no other, keep the directory and restore a backup"};
+}
 
 void VerifyWindow(store::Engine* engine, const store::AppliedRecord& applied,
                   const LogBounds& bounds, Findings* findings) {
