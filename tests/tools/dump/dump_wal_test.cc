@@ -170,5 +170,33 @@ TEST_F(DumpWalTest, EveryKindOfChange) {
                                                "delete-range 13 8"}));
 }
 
+TEST(ReadBatchTest, ReadsWhatRocksDbWritesAndRefusesTheRest) {
+  rocksdb::WriteBatch batch;
+  ASSERT_TRUE(batch.Put("a", "1").ok());
+  ASSERT_TRUE(batch.PutLogData("changes nothing").ok());
+  ASSERT_TRUE(batch.Delete("b").ok());
+  ASSERT_TRUE(batch.SingleDelete("c").ok());
+  ASSERT_TRUE(batch.DeleteRange("d", "e").ok());
+  ASSERT_TRUE(batch.Merge("f", "2").ok());
+  const std::string& bytes = batch.Data();
+  const WalRecord record = ReadBatch(bytes);
+  EXPECT_TRUE(record.status.ok()) << record.status;
+  std::string updates;
+  for (const WalUpdate& update : record.updates) {
+    updates.append(WalUpdateKindName(update.kind))
+        .append(" ")
+        .append(update.key)
+        .append(update.value)
+        .append(";");
+  }
+  EXPECT_EQ(updates, "put a1;delete b;single-delete c;delete-range de;merge f2;");
+
+  for (size_t size = 0; size < bytes.size(); ++size) {
+    EXPECT_EQ(ReadBatch(bytes.substr(0, size)).status.code(), Code::kCorruption) << size;
+  }
+  EXPECT_THAT(ReadBatch(bytes + "\x09").status.message(), testing::HasSubstr("update of kind 9,"));
+  EXPECT_THAT(ReadBatch(bytes + "\x07\x01g").status.message(), testing::HasSubstr("wrong count"));
+}
+
 }  // namespace
 }  // namespace raftkv::tools::dump
