@@ -105,12 +105,8 @@ void FilesCommand::Show(const SstFile& file, bool unfinished, Report* report) co
   const std::string state = StateText(file.status, verify_, unfinished);
   report->Print(FileText(file, state), FileJson(file, state));
   if (file.status.ok() || unfinished) return;
-  if (file.family.empty()) {
-    report->Problem(file.name + " can't be read: " + file.status.message(), {{"file", file.name}});
-    return;
-  }
-  report->Problem(file.name + " of " + file.family + ": " + file.status.message(),
-                  {{"file", file.name}});
+  const std::string what = file.family.empty() ? " can't be read: " : " of " + file.family + ": ";
+  report->Problem(file.name + what + file.status.message(), {{"file", file.name}});
 }
 
 uint64_t FilesCommand::ShowBlobFiles(SstListing* listing, Report* report) const {

@@ -4,6 +4,7 @@
 #include "tools/dump/read/log_write.h"
 
 namespace raftkv::tools::dump {
+
 std::vector<KeyEffect> EffectsOn(const store::Command& command, std::string_view key,
                                  const std::set<int64_t>& leases) {
   std::vector<KeyEffect> effects;

@@ -1,4 +1,3 @@
-
 #include "store/records/mvcc.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"

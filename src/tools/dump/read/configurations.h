@@ -19,9 +19,9 @@ struct Configuration {
   Membership membership;
 };
 
-// Reads the whole log, and returns the configurations. Calls `damaged`
-// for whatever can't be read. A damaged entry may have been a configuration. The last configuration
-// is in force, because Raft uses the newest one in its log, committed or not (paper, section 6).
+// Reads the whole log, and returns the configurations. Calls `damaged` for whatever can't be read. A
+// damaged entry may have been a configuration. The last configuration is in force, because Raft
+// uses the newest one in its log, committed or not (paper, section 6).
 StatusOr<std::vector<Configuration>> ReadConfigurations(
     store::Engine* engine, const LogMeta& meta,
     const std::function<void(const std::string&)>& damaged);

@@ -46,8 +46,8 @@ std::optional<KeyRange> FindKeys(rocksdb::Iterator* it, const std::string& from,
   return range;
 }
 
-// In the child: everything about the file. A damaged block does not hide what was read
-// before: "error" is then set.
+// In the child: everything about the file. A damaged block does not hide what was read before:
+// "error" is then set.
 StatusOr<Json> Examine(const std::string& path, bool verify) {
   rocksdb::Options options;
   options.env = store::DefaultEnv();

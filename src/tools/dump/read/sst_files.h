@@ -21,9 +21,9 @@ struct SstFile {
   std::string path;
   uint64_t bytes = 0;  // the file's size; 0 if it is missing
   std::string family;  // "" when neither MANIFEST nor file say
-  // The level and the listed size come from the MANIFEST. There is no level if the
-  // MANIFEST can't be read or does not list the file. An unlisted file is no longer, or not yet,
-  // part of the database.
+  // The level and the listed size come from the MANIFEST. There is no level if the MANIFEST can't
+  // be read or does not list the file. An unlisted file is no longer, or not yet, part of the
+  // database.
   std::optional<int> level;
   uint64_t listed_bytes = 0;
   // Counts from the file itself, valid if `status` is OK.

@@ -57,6 +57,7 @@ Status ForEachVersion(store::Engine* engine, const DataRange& range,
 Status ForEachKey(store::Engine* engine, const DataRange& range, int64_t revision,
                   const std::function<bool(const KeyState&)>& each,
                   const std::function<void(const Status&)>& damaged);
+
 // Counts the keys that ForEachKey would visit.
 StatusOr<uint64_t> CountLiveKeys(store::Engine* engine, int64_t revision,
                                  const std::function<void(const Status&)>& damaged);

@@ -28,19 +28,17 @@ store::Calendar ReadNewestCalendar(store::Engine* engine, const LogBounds& log) 
   store::Calendar calendar = has_state ? cluster->calendar : store::Calendar();
   uint64_t clock_ms = has_state ? applied->time_ms : 0;
   const Index from = has_state ? applied->position.index + 1 : log.first;
-  std::ignore =
-      ForEachReadableCommand(engine, from, log.last, [&](Index, const store::Command& command) {
-        clock_ms = std::max(clock_ms, command.time_ms);
-        if (command.type != store::CommandType::kMemberAttributes) return;
-        etcdserverpb::Member member;
-        if (!member.ParseFromArray(command.body.data(), static_cast<int>(command.body.size())))
-          return;
-        const std::optional<store::ClockNote> note = store::DecodeClockNote(member.clock_note());
-        if (!note) return;
-        if (auto shared = store::SharedCalendarOf(member.clock_note()))
-          calendar = *std::move(shared);
-        calendar.Add(*note, clock_ms, note->after_revision);
-      });
+  const auto take = [&](Index, const store::Command& command) {
+    clock_ms = std::max(clock_ms, command.time_ms);
+    if (command.type != store::CommandType::kMemberAttributes) return;
+    etcdserverpb::Member member;
+    if (!member.ParseFromArray(command.body.data(), static_cast<int>(command.body.size()))) return;
+    const std::optional<store::ClockNote> note = store::DecodeClockNote(member.clock_note());
+    if (!note) return;
+    if (auto shared = store::SharedCalendarOf(member.clock_note())) calendar = *std::move(shared);
+    calendar.Add(*note, clock_ms, note->after_revision);
+  };
+  std::ignore = ForEachReadableCommand(engine, from, log.last, take);
   if (!has_state && calendar.empty()) {
     fmt::print(stderr,
                "raftkv-dump: note: the calendar can't be read, so times are early by as long as "
@@ -54,10 +52,11 @@ uint64_t StampUpTo(store::Engine* engine, const LogBounds& log, Index index) {
   constexpr uint64_t kEntriesMax = 16;  // elections leave entries without a stamp
   const Index from(index.value() - std::min(index.value(), kEntriesMax));
   uint64_t stamp_ms = 0;
-  std::ignore = ForEachReadableCommand(engine, std::max(from, log.first), std::min(index, log.last),
-                                       [&](Index, const store::Command& command) {
-                                         stamp_ms = std::max(stamp_ms, command.time_ms);
-                                       });
+  const auto take = [&](Index, const store::Command& command) {
+    stamp_ms = std::max(stamp_ms, command.time_ms);
+  };
+  std::ignore =
+      ForEachReadableCommand(engine, std::max(from, log.first), std::min(index, log.last), take);
   return stamp_ms;
 }
 
