@@ -1,25 +1,40 @@
 #include "sim/summary.h"
 
-#include <algorithm>
-#include <bit>
-#include <functional>
-#include <type_traits>
-
 #include <fmt/core.h>
 
 #include "sim/units.h"
 
 namespace raftkv::sim {
 
-// A summary consists of counters alone, so this can't miss a new one.
+void ListCounts::Add(const ListCounts& other) {
+  checked += other.checked;
+  overtaken += other.overtaken;
+  cancelled += other.cancelled;
+}
+
 void RunSummary::Add(const RunSummary& other) {
-  static_assert(std::has_unique_object_representations_v<RunSummary>);
-  using Counters = std::array<uint64_t, sizeof(RunSummary) / sizeof(uint64_t)>;
-  const uint64_t mixed = Mix(hash, other.hash);
-  auto sums = std::bit_cast<Counters>(*this);
-  std::ranges::transform(sums, std::bit_cast<Counters>(other), sums.begin(), std::plus());
-  *this = std::bit_cast<RunSummary>(sums);
-  hash = mixed;
+  hash = Mix(hash, other.hash);
+  steps += other.steps;
+  micros += other.micros;
+  restarts += other.restarts;
+  refused += other.refused;
+  healed += other.healed;
+  disk_operations += other.disk_operations;
+  messages += other.messages;
+  committed += other.committed;
+  acknowledged += other.acknowledged;
+  leaders += other.leaders;
+  snapshots += other.snapshots;
+  configs += other.configs;
+  hashes_compared += other.hashes_compared;
+  watches.Add(other.watches);
+  admission.Add(other.admission);
+  leaders_named += other.leaders_named;
+  leases_ended += other.leases_ended;
+  lists.Add(other.lists);
+  for (size_t i = 0; i < kFaultKinds; ++i) faults[i] += other.faults[i];
+  for (size_t i = 0; i < bad_days.size(); ++i) bad_days[i] += other.bad_days[i];
+  for (size_t i = 0; i < jobs.size(); ++i) jobs[i] += other.jobs[i];
 }
 
 std::string ToString(const RunSummary& summary) {

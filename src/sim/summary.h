@@ -53,9 +53,10 @@ struct ListCounts {
   uint64_t checked = 0;
   uint64_t overtaken = 0;  // of those checked: writes were applied between their slices
   uint64_t cancelled = 0;
+
+  void Add(const ListCounts& other);
 };
 
-// Every field must consist of uint64_t alone, for Add.
 struct RunSummary {
   uint64_t hash = 0;  // covers every disk operation and message, in order
   uint64_t steps = 0;

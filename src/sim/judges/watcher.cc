@@ -25,6 +25,13 @@ bool Wants(const etcdserverpb::WatchCreateRequest& request, const KeyChange& cha
 
 }  // namespace
 
+void WatchCounts::Add(const WatchCounts& other) {
+  events += other.events;
+  resumed += other.resumed;
+  progress += other.progress;
+  compacted += other.compacted;
+}
+
 void Watcher::Fail(const Watch& watch, const std::string& what) const {
   throw Violation("a watch of " + MessageText(watch.request) + ", served up to revision " +
                   std::to_string(watch.next - 1) + ": " + what);

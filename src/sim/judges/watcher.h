@@ -20,6 +20,8 @@ struct WatchCounts {
   uint64_t resumed = 0;    // watches that went on with another stream
   uint64_t progress = 0;   // responses that said that nothing is missing
   uint64_t compacted = 0;  // watches that came too late for their revision
+
+  void Add(const WatchCounts& other);
 };
 
 class Watcher {
