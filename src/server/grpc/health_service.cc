@@ -1,5 +1,7 @@
 #include "server/grpc/health_service.h"
 
+#include <memory>
+#include <optional>
 #include <utility>
 
 namespace raftkv::server {
@@ -11,80 +13,63 @@ using Response = grpc::health::v1::HealthCheckResponse;
 
 // One client that watches. It is told the status at the beginning and whenever it changes. If
 // changes come faster than the client reads, it is told the last.
-class HealthService::Watcher final : public StreamCall::Handler,
-                                     public std::enable_shared_from_this<Watcher> {
+//
+// The service's mutex guards it. It deletes itself.
+class HealthService::Watcher final : public StreamCall::Handler {
  public:
-  Watcher(HealthService* health, StreamCall* call) : health_(health), call_(call) {}
-
-  void Start() {
-    self_ = shared_from_this();
+  Watcher(HealthService* health, StreamCall* call) : health_(health), call_(call) {
     call_->Serve(this);
     call_->StartRead();
   }
 
+  // These two need the mutex.
   void End(const Status& status = {Code::kCancelled, "the watch has ended"}) {
-    std::lock_guard lock(mutex_);
     if (!std::exchange(finished_, true)) call_->Finish(status);
   }
-
   // Sends the status, unless the client knows it.
   void Tell() {
-    // Read under the lock, so that an older status can't replace a newer one.
-    std::lock_guard lock(mutex_);
-    wanted_ = health_->StatusOf(service_);
-    WriteIfDue();
+    const Response::ServingStatus status = health_->StatusOf(service_);
+    if (writing_ || finished_ || told_ == status) return;
+    writing_ = true;
+    told_ = status;
+    Response response;
+    response.set_status(status);
+    call_->StartWrite(Encode(response));
   }
 
   // StreamCall::Handler
   void OnRead(bool ok) override {
     grpc::health::v1::HealthCheckRequest request;
-    if (ok && !call_->Parse(&request))
-      return End({Code::kInternal, "raftkv: not a HealthCheckRequest"});
-    bool ended = !ok;
+    const bool is_malformed = ok && !call_->Parse(&request);
+    std::lock_guard lock(health_->mutex_);
+    if (is_malformed) return End({Code::kInternal, "raftkv: not a HealthCheckRequest"});
+    if (!ok || health_->ended_) return End();
     service_ = request.service();
-    {
-      std::lock_guard lock(health_->mutex_);
-      ended |= health_->ended_;
-      if (!ended) health_->watchers_.insert(self_);
-    }
-    if (ended) {
-      End();
-    } else {
-      Tell();
-    }
+    health_->watchers_.insert(this);
+    Tell();
   }
   void OnWritten() override {
-    std::lock_guard lock(mutex_);
-    writing_ = false;
-    WriteIfDue();
-  }
-  void OnCancelled() override { End(); }
-  void OnDone() override {
-    const std::shared_ptr<Watcher> self = std::move(self_);
     std::lock_guard lock(health_->mutex_);
-    health_->watchers_.erase(self);
+    writing_ = false;
+    Tell();
+  }
+  void OnCancelled() override {
+    std::lock_guard lock(health_->mutex_);
+    End();
+  }
+  void OnDone() override {
+    const std::unique_ptr<Watcher> self(this);
+    std::lock_guard lock(health_->mutex_);
+    health_->watchers_.erase(this);
   }
 
  private:
-  // Needs mutex_.
-  void WriteIfDue() {
-    if (writing_ || finished_ || (said_ && wanted_ == told_.status())) return;
-    writing_ = said_ = true;
-    told_.set_status(wanted_);
-    call_->StartWrite(Encode(told_));
-  }
-
   HealthService* const health_;
   StreamCall* const call_;
-  std::shared_ptr<Watcher> self_;  // until OnDone
   std::string service_;
-
-  std::mutex mutex_;
   bool writing_ = false;
-  bool said_ = false;
   bool finished_ = false;
-  Response::ServingStatus wanted_ = Response::UNKNOWN;
-  Response told_;
+  std::optional<Response::ServingStatus> told_;
 };
 
 void HealthService::AddTo(Methods* methods) {
@@ -100,34 +85,25 @@ void HealthService::AddTo(Methods* methods) {
                  &response);
   };
   Method watch{{"/grpc.health.v1.Health/Watch", CallClass::kStream}, /*streams=*/true};
-  watch.serve_stream = [this](StreamCall* call) { std::make_shared<Watcher>(this, call)->Start(); };
+  watch.serve_stream = [this](StreamCall* call) { new Watcher(this, call); };
   methods->insert(methods->end(), {check, watch});
 }
 
 Response::ServingStatus HealthService::StatusOf(const std::string& service) const {
   if (!service.empty()) return Response::SERVICE_UNKNOWN;
-  std::lock_guard lock(mutex_);
   return serving_ ? Response::SERVING : Response::NOT_SERVING;
 }
 
 void HealthService::SetServing(bool serving) {
-  std::set<std::shared_ptr<Watcher>> watchers;
-  {
-    std::lock_guard lock(mutex_);
-    serving_ = serving;
-    watchers = watchers_;
-  }
-  for (const auto& watcher : watchers) watcher->Tell();
+  std::lock_guard lock(mutex_);
+  serving_ = serving;
+  for (Watcher* const watcher : watchers_) watcher->Tell();
 }
 
 void HealthService::End() {
-  std::set<std::shared_ptr<Watcher>> watchers;
-  {
-    std::lock_guard lock(mutex_);
-    ended_ = true;
-    watchers = watchers_;
-  }
-  for (const auto& watcher : watchers) watcher->End();
+  std::lock_guard lock(mutex_);
+  ended_ = true;
+  for (Watcher* const watcher : watchers_) watcher->End();
 }
 
 }  // namespace raftkv::server

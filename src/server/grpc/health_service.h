@@ -1,7 +1,7 @@
 // Serves grpc.health.v1, which says whether this node serves requests.
 #pragma once
 
-#include <memory>
+#include <atomic>
 #include <mutex>
 #include <set>
 #include <string>
@@ -34,10 +34,10 @@ class HealthService {
 
   grpc::health::v1::HealthCheckResponse::ServingStatus StatusOf(const std::string& service) const;
 
-  mutable std::mutex mutex_;
-  bool serving_ = false;
+  std::atomic<bool> serving_{false};
+  std::mutex mutex_;
   bool ended_ = false;
-  std::set<std::shared_ptr<Watcher>> watchers_;
+  std::set<Watcher*> watchers_;
 };
 
 }  // namespace raftkv::server
