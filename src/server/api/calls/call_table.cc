@@ -171,7 +171,7 @@ Methods MakeMethods(ClientServices* clients, const OperatorServices& operators) 
                         &ActivityApi::Locks),
       m.Unary<RootOnly>({"/raftkvpb.Activity/Disconnect", kRescue, {}, kWhileStuck | kRelayed},
                         o.activity, &ActivityApi::Disconnect),
-      m.Unary<RootOnly>({"/raftkvpb.Activity/Limits", kInspect}, o.activity, &ActivityApi::Limits),
+      m.Query<RootOnly>({"/raftkvpb.Activity/Limits", kInspect}, o.activity, &ActivityApi::Limits),
       m.Unary<RootOnly>({"/raftkvpb.Revisions/Raise", kManage}, o.revisions, &RevisionApi::Raise),
       m.Unary<RootOnly>({"/raftkvpb.Revisions/Copy", kManage}, o.revisions, &RevisionApi::Copy),
       m.Unary<RootOnly>({"/raftkvpb.Revisions/ProtectCopy", kManage}, o.revisions,

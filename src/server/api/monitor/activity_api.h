@@ -44,8 +44,7 @@ class ActivityApi {
   // These two are in client_control.cc.
   void Disconnect(raftkvpb::DisconnectRequest request, const RequestContext& context,
                   Done<raftkvpb::DisconnectResponse> done);
-  void Limits(raftkvpb::LimitsRequest request, const RequestContext& context,
-              Done<raftkvpb::LimitsResponse> done);
+  StatusOr<raftkvpb::LimitsResponse> Limits(const raftkvpb::LimitsRequest& request) const;
 
   // Takes due samples, and saves slow requests. One thread calls it, several times a second.
   void Step(std::chrono::steady_clock::time_point now);

@@ -52,16 +52,12 @@ void ActivityApi::DisconnectAtOthers(raftkvpb::DisconnectRequest request,
   }
 }
 
-void ActivityApi::Limits(raftkvpb::LimitsRequest /*request*/, const RequestContext& /*context*/,
-                         Done<raftkvpb::LimitsResponse> done) {
-  const auto read = [this]() -> StatusOr<raftkvpb::LimitsResponse> {
-    raftkvpb::LimitsResponse response;
-    const std::shared_ptr<const store::Rules> rules = parts_.store->rules();
-    for (const auto& [client, limit] : rules->client_limits) *response.add_limits() = limit;
-    return response;
-  };
-  parts_.path->Read<raftkvpb::LimitsResponse>(/*serializable=*/false,
-                                              {.read = read, .done = std::move(done)});
+StatusOr<raftkvpb::LimitsResponse> ActivityApi::Limits(
+    const raftkvpb::LimitsRequest& /*request*/) const {
+  raftkvpb::LimitsResponse response;
+  const std::shared_ptr<const store::Rules> rules = parts_.store->rules();
+  for (const auto& [client, limit] : rules->client_limits) *response.add_limits() = limit;
+  return response;
 }
 
 }  // namespace raftkv::server
