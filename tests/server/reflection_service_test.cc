@@ -11,12 +11,16 @@ constexpr int kUnimplemented = 12;
 
 TEST(ReflectionServiceTest, AnswersByTheLinkedDescriptors) {
   using grpc::reflection::v1alpha::ServerReflectionRequest;
-  const ReflectionService service({"etcdserverpb.KV", "etcdserverpb.Cluster"});
+  Methods methods{{{"/etcdserverpb.KV/Put"}}, {{"/etcdserverpb.KV/Range"}}};
+  ReflectionService service;
+  service.AddTo(&methods);
   ServerReflectionRequest request;
   request.set_list_services("*");
   auto answer = service.Answer(request);
   ASSERT_EQ(answer.list_services_response().service_size(), 2);
   EXPECT_EQ(answer.list_services_response().service(0).name(), "etcdserverpb.KV");
+  EXPECT_EQ(answer.list_services_response().service(1).name(),
+            "grpc.reflection.v1alpha.ServerReflection");
   EXPECT_EQ(answer.original_request().list_services(), "*");
 
   // rpc.proto and what it imports.

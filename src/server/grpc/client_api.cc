@@ -12,14 +12,7 @@ constexpr size_t kReceiveOverheadBytes = 512 * 1024;
 
 }  // namespace
 
-ClientApi::ClientApi(const Methods& methods)
-    : reflection_({"etcdserverpb.KV", "etcdserverpb.Watch", "etcdserverpb.Lease",
-                   "etcdserverpb.Cluster", "etcdserverpb.Maintenance", "etcdserverpb.Auth",
-                   "v3lockpb.Lock", "v3electionpb.Election", "raftkvpb.Monitor",
-                   "raftkvpb.Activity", "raftkvpb.Revisions", "raftkvpb.Recovery", "raftkvpb.Rules",
-                   "raftkvpb.Sites", "raftkvpb.Upgrade", "grpc.health.v1.Health",
-                   "grpc.reflection.v1alpha.ServerReflection"}),
-      methods_(methods) {
+ClientApi::ClientApi(const Methods& methods) : methods_(methods) {
   health_.AddTo(&methods_);
   reflection_.AddTo(&methods_);
 }

@@ -90,6 +90,8 @@ void ReflectionService::AddTo(Methods* methods) {
     (new Stream(this, call))->Start();  // deletes itself
   };
   methods->push_back(std::move(info));
+  for (const Method& method : *methods)
+    services_.emplace(method.path.substr(1, method.path.rfind('/') - 1));
 }
 
 ServerReflectionResponse ReflectionService::Answer(const ServerReflectionRequest& request) const {

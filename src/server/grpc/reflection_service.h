@@ -1,9 +1,8 @@
 // Serves grpc.reflection.v1alpha, which tells tools such as grpcurl what the client port offers.
 #pragma once
 
+#include <set>
 #include <string>
-#include <utility>
-#include <vector>
 
 #include "reflection.pb.h"
 #include "server/api/methods.h"
@@ -13,10 +12,7 @@ namespace raftkv::server {
 // All functions are thread-safe.
 class ReflectionService {
  public:
-  // Takes the full names of the services to list.
-  explicit ReflectionService(std::vector<std::string> services) : services_(std::move(services)) {}
-
-  // Adds the service's method, which uses this object.
+  // Adds the service's method, which uses this object. It lists the services that `methods` then has.
   void AddTo(Methods* methods);
 
   // Returns the answer to one request, using the descriptors that are linked into this program.
@@ -26,7 +22,7 @@ class ReflectionService {
  private:
   class Stream;
 
-  const std::vector<std::string> services_;
+  std::set<std::string> services_;
 };
 
 }  // namespace raftkv::server
