@@ -1,8 +1,8 @@
 // Refuses requests with a field that would otherwise be ignored or misread.
 //
 // Only the member that receives a request from a client runs these checks. Logs may hold such
-// requests from earlier versions, and older members still forward them. So neither
-// store::ValidateCommand nor the code that applies entries may refuse them.
+// requests from earlier versions. So neither store::ValidateCommand nor
+// the code that applies entries may refuse them.
 #pragma once
 
 #include <vector>

@@ -3,12 +3,9 @@
 #include <algorithm>
 
 namespace raftkv::tools::ctl {
-namespace {
 
 using etcdserverpb::Cluster;
 using etcdserverpb::Maintenance;
-
-}  // namespace
 
 int Fail(const Output& output, const char* command, const std::string& message, int code) {
   *output.err << "raftkvctl: " << command << ": " << message << "\n";

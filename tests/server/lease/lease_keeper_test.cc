@@ -61,7 +61,6 @@ class LeaseKeeperTest : public ::testing::Test {
     while (const auto checkpoint = keeper_.TakeCheckpoint(now_)) {
       for (const store::LeaseCheckpoint::One& one : checkpoint->leases) {
         leases_.at(one.id).remaining_s = one.remaining_s;
-        keeper_.OnEvent({Kind::kCheckpointed, leases_.at(one.id)}, now_);
       }
       keeper_.OnCheckpointEnd(LeaseFate::kApplied, now_);
     }

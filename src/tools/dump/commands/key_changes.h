@@ -18,9 +18,9 @@ struct KeyEffect {
   int64_t lease = 0;         // a put's, or the one whose end deletes the key
 };
 
-// Returns every effect that an entry may have on `key`, in either branch of a transaction. The
-// result is empty if the entry can't change the key or does not decode. `leases` are the leases
-// that the key may have; the end of such a lease deletes the key.
+// Returns every effect that a command may have on `key`, in either branch of a transaction. The
+// result is empty if the command can't change the key, or its request does not parse. `leases` are the
+// leases that the key may have; the end of such a lease deletes the key.
 std::vector<KeyEffect> EffectsOn(const store::Command& command, std::string_view key,
                                  const std::set<int64_t>& leases);
 

@@ -45,9 +45,12 @@ Status DecodeBatch(std::string_view rest, WalRecord* record) {
   }
   const auto cut_off = [] { return BadBatch("it is no write batch: an update is cut off"); };
   for (uint8_t tag = 0; ConsumeByte(&rest, &tag);) {
-    if (std::string_view data; tag == kLogDataTag && !ConsumeLengthPrefixed(&rest, &data))
-      return cut_off();
-    if (tag == kLogDataTag || tag == kNoopTag) continue;
+    if (tag == kNoopTag) continue;
+    if (tag == kLogDataTag) {
+      std::string_view data;
+      if (!ConsumeLengthPrefixed(&rest, &data)) return cut_off();
+      continue;
+    }
     const auto* const format = std::ranges::find_if(
         kUpdateFormats,
         [tag](const UpdateFormat& each) { return tag == each.tag || tag == each.family_tag; });
