@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstring>
 #include <filesystem>
-#include <thread>
+
+#include "torture/waiting.h"
 
 namespace raftkv::torture {
 namespace {
@@ -32,7 +32,7 @@ std::string HowItEnded(int status) {
 
 std::string ProgramDirectory() {
   std::error_code error;
-  return fs::read_symlink("/proc/self/exe", error).parent_path();
+  return std::filesystem::read_symlink("/proc/self/exe", error).parent_path();
 }
 
 std::string Preloadable(const std::string& path) {
@@ -96,12 +96,9 @@ void Process::Signal(int number) const {
 
 std::optional<int> Process::Stop(double seconds) {
   Signal(SIGTERM);
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::duration<double>(seconds);
   int status = 0;
-  while (pid_ > 0 && waitpid(pid_, &status, WNOHANG) == 0) {
-    if (std::chrono::steady_clock::now() > deadline) return std::nullopt;
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
+  const auto is_gone = [&] { return pid_ <= 0 || waitpid(pid_, &status, WNOHANG) != 0; };
+  if (!WaitFor(seconds, is_gone)) return std::nullopt;
   pid_ = 0;
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

@@ -34,6 +34,7 @@
 #include "torture/reports/wording.h"
 #include "torture/room.h"
 #include "torture/security.h"
+#include "torture/waiting.h"
 
 namespace raftkv::torture {
 namespace {
@@ -347,9 +348,7 @@ class TortureRun {
     const Progress progress(recorder_.get(), Sayer());
     const auto deadline = After(options().seconds);
     if (!cluster_) {
-      while (!interrupted && recorder_->malformed().empty() && steady_clock::now() < deadline) {
-        std::this_thread::sleep_for(std::chrono::milliseconds(50));
-      }
+      WaitFor(options().seconds, [&] { return interrupted || !recorder_->malformed().empty(); });
       report_.interrupted = interrupted && steady_clock::now() < deadline;
       return;
     }

@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <thread>
 #include <utility>
 
 #include "common/errors/wire_texts.h"
@@ -159,7 +160,7 @@ std::vector<std::string> Security::NodeFlags() const {
   return flags;
 }
 
-Status Security::Start(std::vector<std::string> endpoints, const std::string& prefix,
+Status Security::Start(const std::vector<std::string>& endpoints, const std::string& prefix,
                        uint64_t seed) {
   Client client = MakeClient(As::kRoot, endpoints, std::chrono::seconds(2), kSetUpTimeout);
   const std::function<CallResult()> steps[] = {
@@ -180,13 +181,8 @@ Status Security::Start(std::vector<std::string> endpoints, const std::string& pr
               "can't turn authentication on: " + result.error};
     }
   }
-  thread_ = std::thread(&Security::Run, this, std::move(endpoints), Rng(seed));
+  crew_.Start(1, [this, endpoints, seed](int) { Run(endpoints, Rng(seed)); });
   return Status::Ok();
-}
-
-void Security::Stop() {
-  stop_ = true;
-  if (thread_.joinable()) thread_.join();
 }
 
 void Security::Run(std::vector<std::string> endpoints, Rng rng) {
@@ -194,7 +190,7 @@ void Security::Run(std::vector<std::string> endpoints, Rng rng) {
   // Tries until the change was certainly made, now or by an earlier try.
   const auto make_sure = [&](const std::function<CallResult()>& change,
                              std::optional<Reason> made_before) {
-    while (!stop_) {
+    while (!crew_.is_stopping()) {
       const CallResult result = change();
       if (result.verdict == Verdict::kDone) ++changes_;
       if (result.verdict == Verdict::kDone || ReasonOfText(result.error) == made_before) {
@@ -204,7 +200,7 @@ void Security::Run(std::vector<std::string> endpoints, Rng rng) {
     }
     return false;
   };
-  for (size_t turn = 0; !stop_; ++turn) {
+  for (size_t turn = 0; !crew_.is_stopping(); ++turn) {
     const char* const gained = kRoles[(turn + 1) % 2];
     const char* const lost = kRoles[turn % 2];
     // Grants the new role first, so that the load never lacks a right.

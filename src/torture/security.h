@@ -8,12 +8,12 @@
 #include <chrono>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "common/rng.h"
 #include "common/status.h"
 #include "tools/client/client.h"
+#include "torture/clients/crew.h"
 
 namespace raftkv::torture {
 
@@ -32,7 +32,6 @@ class Security {
  public:
   // Makes certificates in `directory`. From now on, clients of this program use them.
   static StatusOr<std::unique_ptr<Security>> Make(const std::string& directory);
-  ~Security() { Stop(); }
 
   // Returns the flags that make a node use the certificates.
   std::vector<std::string> NodeFlags() const;
@@ -40,8 +39,8 @@ class Security {
   // Adds the user of the load, who may use the keys with `prefix`, and turns authentication on.
   // Then starts a thread that changes users, roles and passwords, but never takes away what the
   // load needs.
-  Status Start(std::vector<std::string> endpoints, const std::string& prefix, uint64_t seed);
-  void Stop();
+  Status Start(const std::vector<std::string>& endpoints, const std::string& prefix, uint64_t seed);
+  void Stop() { crew_.Stop(); }
   // Returns how many changes were made.
   int changes() const { return changes_; }
 
@@ -51,9 +50,8 @@ class Security {
   void Run(std::vector<std::string> endpoints, Rng rng);
 
   const std::string directory_;
-  std::atomic<bool> stop_{false};
   std::atomic<int> changes_{0};
-  std::thread thread_;
+  Crew crew_;
 };
 
 // Returns whether an error means that a user was refused. This must never happen to the load.

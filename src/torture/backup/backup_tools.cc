@@ -6,22 +6,21 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <nlohmann/json.hpp>
 #include <optional>
-#include <thread>
 
 #include "common/formats/base64.h"
 #include "common/text.h"
 #include "torture/process.h"
+#include "torture/waiting.h"
 
 namespace raftkv::torture {
 namespace {
 
-constexpr std::chrono::minutes kToolEndsWithin{10};
+constexpr double kToolSeconds = 10 * 60;
 
 StatusOr<std::string> FindTool(const std::string& name, const std::string& raftkvd,
                                const std::string& otherwise) {
@@ -55,14 +54,12 @@ StatusOr<std::string> BackupTools::Call(const std::vector<std::string>& command)
   unlink(path.c_str());
   Process process;
   RAFTKV_RETURN_IF_ERROR(process.Start(command, {"TMPDIR=" + home_}, path));
-  const auto deadline = std::chrono::steady_clock::now() + kToolEndsWithin;
   std::optional<int> status;
-  while (!(status = process.Ended())) {
-    if (std::chrono::steady_clock::now() > deadline) {
-      return Status(Code::kDeadlineExceeded, Join(command, " ") + " did not end");
-    }
-    std::this_thread::sleep_for(std::chrono::milliseconds(5));
-  }
+  WaitFor(kToolSeconds, [&] {
+    status = process.Ended();
+    return status.has_value();
+  });
+  if (!status) return Status(Code::kDeadlineExceeded, Join(command, " ") + " did not end");
   std::ifstream file(path, std::ios::binary);
   std::string said{std::istreambuf_iterator<char>(file), {}};
   if (*status == 0) return said;

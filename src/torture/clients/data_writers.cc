@@ -90,15 +90,8 @@ Status DataWriters::Preload(double seconds, const std::function<Status()>& watch
 
 void DataWriters::Start() {
   const size_t writers = std::min(kRewriters, ledger_.size());
-  for (size_t i = 0; i < writers; ++i) {
-    threads_.emplace_back([this, i, writers] { Rewrite(i, writers); });
-  }
-}
-
-void DataWriters::Stop() {
-  stop_ = true;
-  for (std::thread& thread : threads_) thread.join();
-  threads_.clear();
+  crew_.Start(static_cast<int>(writers),
+              [this, writers](int i) { Rewrite(static_cast<size_t>(i), writers); });
 }
 
 void DataWriters::Rewrite(size_t writer, size_t writers) {
@@ -107,7 +100,7 @@ void DataWriters::Rewrite(size_t writer, size_t writers) {
   const size_t own_keys = (ledger_.size() - writer + writers - 1) / writers;
   const double bytes_per_s =
       kRewrittenTimes * static_cast<double>(options_.preload_bytes) / options_.seconds;
-  while (!stop_) {
+  while (!crew_.is_stopping()) {
     const auto begin = steady_clock::now();
     const size_t key = writer + writers * rng.Below(own_keys);
     const std::string& endpoint = endpoints_[rng.Below(endpoints_.size())];
@@ -128,9 +121,7 @@ void DataWriters::Rewrite(size_t writer, size_t writers) {
     const std::chrono::duration<double> pause(
         static_cast<double>(writers) *
         std::max(static_cast<double>(bytes) / bytes_per_s, 1 / (kRewritesOfRate * options_.rate)));
-    while (!stop_ && steady_clock::now() < begin + pause) {
-      std::this_thread::sleep_for(milliseconds(10));
-    }
+    crew_.Sleep(std::chrono::ceil<std::chrono::nanoseconds>(pause) - (steady_clock::now() - begin));
   }
 }
 

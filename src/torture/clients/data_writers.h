@@ -1,14 +1,13 @@
 // Fills the store before the faults, rewrites that data during them, and reads it back afterwards.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "common/status.h"
+#include "torture/clients/crew.h"
 #include "torture/judges/data_ledger.h"
 #include "torture/options.h"
 
@@ -20,7 +19,6 @@ class DataWriters {
   // `load_prefix` is that of the other clients' keys. Ours sort before those, out of all watches.
   DataWriters(const Options& options, std::vector<std::string> endpoints,
               const std::string& load_prefix);
-  ~DataWriters() { Stop(); }
 
   const std::string& prefix() const { return prefix_; }
 
@@ -31,7 +29,7 @@ class DataWriters {
   // write shows even if it is overwritten before the end.
   void Start();
   // Stops that, and waits for the calls that are under way.
-  void Stop();
+  void Stop() { crew_.Stop(); }
   // Reads all keys at each endpoint. Call it after Stop. Wrong values go into the report. Returns
   // kCorruption if a node says that its data is damaged, and kDeadlineExceeded if one is silent.
   Status ReadAll(double seconds);
@@ -47,8 +45,7 @@ class DataWriters {
   DataLedger ledger_;
   uint64_t preloaded_bytes_ = 0;
   bool is_checked_ = false;
-  std::atomic<bool> stop_{false};
-  std::vector<std::thread> threads_;
+  Crew crew_;
 };
 
 }  // namespace raftkv::torture

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 #include <iterator>
+#include <thread>
 #include <utility>
 
 #include "common/errors/wire_texts.h"
@@ -22,6 +23,7 @@ using etcdserverpb::KV;
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 using tools::ctl::Bind;
+using tools::ctl::CallRead;
 using tools::ctl::CallResult;
 using tools::ctl::PrefixEnd;
 
@@ -73,25 +75,18 @@ Historian::Historian(const Options& options, std::vector<std::string> endpoints,
       client_(MakeClient(As::kRoot, endpoints_)),
       history_{.first = first, .last = first - 1, .events = {}} {}
 
-Historian::~Historian() { Stop(); }
-
 void Historian::Start() {
-  thread_ = std::thread([this] { Run(); });
-}
-
-void Historian::Stop() {
-  stop_ = true;
-  if (thread_.joinable()) thread_.join();
+  crew_.Start(1, [this](int) { Run(); });
 }
 
 void Historian::Run() {
-  while (!stop_ && wrong_.empty()) {
+  while (!crew_.is_stopping() && wrong_.empty()) {
     const auto next = steady_clock::now() + milliseconds(rng_.Between(kFollowMsMin, kFollowMsMax));
-    while (!stop_ && steady_clock::now() < next) {
+    while (!crew_.is_stopping() && steady_clock::now() < next) {
       std::this_thread::sleep_for(milliseconds(50));
       if (preparations_asked_ > preparations_done_) break;
     }
-    if (stop_) return;
+    if (crew_.is_stopping()) return;
     const uint64_t asked = preparations_asked_;
     const StatusOr<int64_t> last = PutMark();
     if (!last.ok()) continue;
@@ -138,10 +133,9 @@ Status Historian::Follow(const std::string& endpoint, int64_t last, double secon
   request.set_key(prefix_);
   request.set_range_end(PrefixEnd(prefix_));
   request.set_revision(last);
-  etcdserverpb::RangeResponse response;
-  const CallResult result = client_.Read(Bind<KV>(&KV::Stub::Range, request, &response));
-  if (result.verdict != tools::ctl::Verdict::kDone) return Status::Ok();  // the next read will do
-  const std::string difference = DifferenceOf(state_, response);
+  const auto response = CallRead<KV>(&client_, &KV::Stub::Range, request);
+  if (!response.ok()) return Status::Ok();  // the next read will do
+  const std::string difference = DifferenceOf(state_, *response);
   if (difference.empty()) return Status::Ok();
   return {Code::kCorruption, "the events that " + endpoint + " sent up to revision " +
                                  std::to_string(last) +
@@ -165,9 +159,8 @@ Status Historian::Compact(int64_t revision) {
   compacted_ = revision;
   etcdserverpb::CompactionResponse response;
   const CallResult result = client_.Change(Bind<KV>(&KV::Stub::Compact, request, &response));
-  const bool is_done = result.verdict == tools::ctl::Verdict::kDone ||
-                       ReasonOfText(result.error) == Reason::kCompacted;
-  return is_done ? Status::Ok() : Status(Code::kUnavailable, "no compaction: " + result.error);
+  if (ReasonOfText(result.error) == Reason::kCompacted) return Status::Ok();
+  return FromResult(result, "no compaction");
 }
 
 Status Historian::Finish(double seconds) {
@@ -201,10 +194,9 @@ StatusOr<int64_t> NewestRevision(const std::vector<std::string>& endpoints) {
   tools::ctl::Client client = MakeClient(As::kRoot, endpoints);
   etcdserverpb::RangeRequest request;
   request.set_key("torture");
-  etcdserverpb::RangeResponse response;
-  const CallResult result = client.Read(Bind<KV>(&KV::Stub::Range, request, &response));
-  if (result.verdict == tools::ctl::Verdict::kDone) return response.header().revision();
-  return Status(Code::kDeadlineExceeded, "a read got no answer: " + result.error);
+  const auto response = CallRead<KV>(&client, &KV::Stub::Range, request);
+  if (response.ok()) return response->header().revision();
+  return Status(Code::kDeadlineExceeded, "a read got no answer: " + response.status().message());
 }
 
 }  // namespace raftkv::torture

@@ -5,12 +5,12 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "common/rng.h"
 #include "common/status.h"
 #include "tools/client/client.h"
+#include "torture/clients/crew.h"
 #include "torture/judges/store_history.h"
 #include "torture/options.h"
 
@@ -25,11 +25,10 @@ class Historian {
   // revision. `pool` must outlive this object.
   Historian(const Options& options, std::vector<std::string> endpoints, std::string prefix,
             int64_t first, VersionPool* pool);
-  ~Historian();
 
   void Start();
   // Stops reading, and waits for the calls that are under way.
-  void Stop();
+  void Stop() { crew_.Stop(); }
   // Reads the rest of the history, and then from every node all the history that it still has.
   // Returns kCorruption if the histories differ, or don't fit the keys that the nodes hold. Call it
   // after Stop, when nobody writes any more.
@@ -71,8 +70,7 @@ class Historian {
   std::atomic<uint64_t> preparations_asked_{0};
   std::atomic<uint64_t> preparations_done_{0};
   std::string wrong_;
-  std::atomic<bool> stop_{false};
-  std::thread thread_;
+  Crew crew_;
 };
 
 // Returns the newest revision of the cluster.

@@ -29,7 +29,6 @@ constexpr uint64_t kTtlMaxS = 5;
 constexpr size_t kLargeValueBytes = 5000;  // raftkv keeps such values in blob files
 constexpr uint64_t kKeysMax = 3;
 constexpr int64_t kNsOfS = 1'000'000'000;
-constexpr milliseconds kStepMax{200};
 constexpr milliseconds kRenewalTimeout{2000};
 
 tools::ctl::Client LeaseClient(std::vector<std::string> endpoints, Rng* rng) {
@@ -61,13 +60,14 @@ class LeaseHolders::Holder {
     if (rng_.Percent(20)) Put(prefix_ + "k0", 0);
     const int64_t renew_until =
         NowNs() + static_cast<int64_t>(rng_.Below(3 * static_cast<uint64_t>(ttl_s_))) * kNsOfS;
-    while (!all_->stop_ && !is_over() && NowNs() < renew_until) RenewOnOneStream(renew_until);
+    while (!all_->crew_.is_stopping() && !is_over() && NowNs() < renew_until)
+      RenewOnOneStream(renew_until);
     const uint64_t draw = rng_.Below(100);
     if (draw < 20) {
       Revoke();
     } else if (draw < 90) {
       // Early and late ends show best to somebody who looks all the time.
-      while (!all_->stop_ && !is_over()) {
+      while (!all_->crew_.is_stopping() && !is_over()) {
         Look();
         Pause(milliseconds(rng_.Between(5, 50)));
       }
@@ -88,14 +88,8 @@ class LeaseHolders::Holder {
     return is_raftkv() ? client_.Write(rpc) : client_.Change(rpc);
   }
 
-  // Sleeps, but not for long after Stop.
-  void Pause(milliseconds time) {
-    const int64_t end = NowNs() + std::chrono::nanoseconds(time).count();
-    while (!all_->stop_ && NowNs() < end) {
-      std::this_thread::sleep_for(
-          std::min<std::chrono::nanoseconds>(kStepMax, std::chrono::nanoseconds(end - NowNs())));
-    }
-  }
+  // Sleeps, but not after Stop.
+  void Pause(milliseconds time) { all_->crew_.Sleep(time); }
 
   void Promise(int64_t asked_ns, int64_t ttl_s, const std::string& by) {
     lease_.promises.push_back({asked_ns, asked_ns + ttl_s * kNsOfS, by});
@@ -159,7 +153,7 @@ class LeaseHolders::Holder {
         Look();
         // Sometimes at the last moment.
         Pause(milliseconds(rng_.Between(100, static_cast<uint64_t>(ttl_s_) * 1000)));
-      } while (!all_->stop_ && !is_over() && NowNs() < leave_ns);
+      } while (!all_->crew_.is_stopping() && !is_over() && NowNs() < leave_ns);
       context->TryCancel();
       (void)stream->Finish();
       return grpc::Status::OK;
@@ -233,27 +227,20 @@ LeaseHolders::LeaseHolders(const Options& options, std::vector<std::string> endp
       prefix_(std::move(prefix)),
       recorder_(recorder) {}
 
-LeaseHolders::~LeaseHolders() { Stop(); }
-
 void LeaseHolders::Start() {
-  for (int i = 0; i < options_.lease_holders; ++i) threads_.emplace_back([this, i] { Run(i); });
+  crew_.Start(options_.lease_holders, [this](int i) { Run(i); });
 }
 
 void LeaseHolders::Run(int number) {
   Rng rng(options_.seed * 1000037 + static_cast<uint64_t>(number));
   const std::string prefix = prefix_ + "h" + std::to_string(number) + "/";
-  for (int life = 0; !stop_; ++life) {
+  for (int life = 0; !crew_.is_stopping(); ++life) {
     // New keys for each lease: a put of the lease before may still be on its way.
     Holder holder(this, prefix + "last", prefix + std::to_string(life) + "/", &rng);
     holder.Live();
-    AddRecord(holder.TakeRecord());
+    std::lock_guard lock(mutex_);
+    records_.push_back(holder.TakeRecord());
   }
-}
-
-void LeaseHolders::Stop() {
-  stop_ = true;
-  for (std::thread& thread : threads_) thread.join();
-  threads_.clear();
 }
 
 Status LeaseHolders::WaitUntilOver(double seconds) const {
@@ -268,9 +255,7 @@ Status LeaseHolders::WaitUntilOver(double seconds) const {
       etcdserverpb::LeaseLeasesResponse response;
       const CallResult result =
           client.Probe(endpoint, Bind<Lease>(&Lease::Stub::LeaseLeases, request, &response));
-      if (result.verdict != Verdict::kDone) {
-        return {Code::kUnavailable, endpoint + " does not list its leases: " + result.error};
-      }
+      RAFTKV_RETURN_IF_ERROR(FromResult(result, endpoint + " does not list its leases"));
       for (const etcdserverpb::LeaseStatus& lease : response.leases()) {
         if (!ours.contains(lease.id())) continue;
         return {Code::kUnavailable, "nobody renews lease " + std::to_string(lease.id()) +
@@ -279,11 +264,6 @@ Status LeaseHolders::WaitUntilOver(double seconds) const {
     }
     return Status::Ok();
   });
-}
-
-void LeaseHolders::AddRecord(LeaseRecord record) {
-  std::lock_guard lock(mutex_);
-  records_.push_back(std::move(record));
 }
 
 }  // namespace raftkv::torture

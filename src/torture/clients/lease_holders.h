@@ -2,14 +2,13 @@
 // for a while, and then lets it expire or revokes it.
 #pragma once
 
-#include <atomic>
 #include <memory>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "common/status.h"
+#include "torture/clients/crew.h"
 #include "torture/clients/recorder.h"
 #include "torture/judges/lease_judge.h"
 #include "torture/options.h"
@@ -22,11 +21,10 @@ class LeaseHolders {
   // in themselves go to `recorder`, which must outlive this object.
   LeaseHolders(const Options& options, std::vector<std::string> endpoints, std::string prefix,
                Recorder* recorder);
-  ~LeaseHolders();
 
   void Start();
   // Stops renewing, and waits for the calls that are under way.
-  void Stop();
+  void Stop() { crew_.Stop(); }
   // Waits until no node knows any of the leases. After `seconds`, returns kDeadlineExceeded and
   // names a lease that remains. Call it after Stop.
   Status WaitUntilOver(double seconds) const;
@@ -38,16 +36,14 @@ class LeaseHolders {
   class Holder;
 
   void Run(int number);
-  void AddRecord(LeaseRecord record);
 
   const Options options_;
   const std::vector<std::string> endpoints_;
   const std::string prefix_;
   Recorder* const recorder_;
-  std::atomic<bool> stop_{false};
   std::mutex mutex_;
   std::vector<LeaseRecord> records_;
-  std::vector<std::thread> threads_;
+  Crew crew_;
 };
 
 }  // namespace raftkv::torture

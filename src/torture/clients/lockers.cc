@@ -1,6 +1,7 @@
 #include "torture/clients/lockers.h"
 
 #include <chrono>
+#include <thread>
 #include <utility>
 
 #include "common/formats/message_text.h"
@@ -9,6 +10,7 @@
 #include "tools/ctl/requests.h"
 #include "torture/clients/observer.h"
 #include "torture/security.h"
+#include "torture/waiting.h"
 
 namespace raftkv::torture {
 namespace {
@@ -39,19 +41,13 @@ Lockers::Lockers(const Options& options, std::vector<std::string> endpoints, std
       recorder_(recorder) {}
 
 void Lockers::Start() {
-  for (int i = 0; i < options_.lockers; ++i) threads_.emplace_back([this, i] { Run(i); });
-}
-
-void Lockers::Stop() {
-  stop_ = true;
-  for (std::thread& thread : threads_) thread.join();
-  threads_.clear();
+  crew_.Start(options_.lockers, [this](int i) { Run(i); });
 }
 
 void Lockers::Run(int number) {
   Rng rng(options_.seed * 1000081 + static_cast<uint64_t>(number));
   Client client = MakeClient(As::kUser, endpoints_, kDialTimeout, milliseconds(3000));
-  while (!stop_) {
+  while (!crew_.is_stopping()) {
     TakeTurn(&client, &rng);
     std::this_thread::sleep_for(milliseconds(rng.Between(10, 100)));
   }
@@ -110,9 +106,7 @@ void Lockers::CheckAlone(Client* client, const std::string& lock_key, Rng* rng) 
 
 Status Lockers::Finish(double seconds) {
   // The faults of a short run may have spoilt every turn.
-  (void)Until(seconds, [this] {
-    return threads_.empty() || checked_ > 0 ? Status::Ok() : Status(Code::kUnavailable, "");
-  });
+  WaitFor(seconds, [this] { return crew_.empty() || checked_ > 0; });
   Stop();
   Client client = MakeClient(As::kUser, endpoints_);
   etcdserverpb::RangeRequest request;

@@ -7,12 +7,12 @@
 
 #include <atomic>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "common/rng.h"
 #include "common/status.h"
 #include "tools/client/client.h"
+#include "torture/clients/crew.h"
 #include "torture/clients/recorder.h"
 #include "torture/options.h"
 
@@ -25,10 +25,9 @@ class Lockers {
   // object.
   Lockers(const Options& options, std::vector<std::string> endpoints, std::string prefix,
           Recorder* recorder);
-  ~Lockers() { Stop(); }
 
   void Start();
-  void Stop();
+  void Stop() { crew_.Stop(); }
   // Stops the clients, and waits until nobody holds the lock or waits for it. Returns
   // kDeadlineExceeded after `seconds`.
   Status Finish(double seconds);
@@ -45,8 +44,7 @@ class Lockers {
   const std::string prefix_;
   Recorder* const recorder_;
   std::atomic<uint64_t> checked_{0};
-  std::atomic<bool> stop_{false};
-  std::vector<std::thread> threads_;
+  Crew crew_;
 };
 
 }  // namespace raftkv::torture

@@ -1,7 +1,10 @@
 #include "torture/clients/observer.h"
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
+#include <iterator>
+#include <thread>
 #include <utility>
 
 #include "rpc.grpc.pb.h"
@@ -38,6 +41,11 @@ std::string Describe(const std::vector<std::string>& endpoints,
 
 }  // namespace
 
+Status FromResult(const CallResult& result, const std::string& what) {
+  if (result.verdict == Verdict::kDone) return Status::Ok();
+  return {Code::kUnavailable, what + ": " + result.error};
+}
+
 Status Until(double seconds, const std::function<Status()>& done) {
   const auto deadline = steady_clock::now() + std::chrono::duration<double>(seconds);
   for (;;) {
@@ -51,25 +59,16 @@ Status Until(double seconds, const std::function<Status()>& done) {
 Observer::Observer(std::vector<std::string> endpoints, std::vector<std::string> names,
                    bool has_power_cuts)
     : endpoints_(std::move(endpoints)), names_(std::move(names)), revisions_(has_power_cuts) {
-  thread_ = std::thread([this] { Run(); });
-}
-
-Observer::~Observer() { Stop(); }
-
-void Observer::Stop() {
-  stop_ = true;
-  if (thread_.joinable()) thread_.join();
+  crew_.Start(1, [this](int) { Run(); });
 }
 
 void Observer::Run() {
   Client client = RootClient(endpoints_, milliseconds(300));
   uint64_t newest_term = 0;
-  while (!stop_) {
-    for (size_t i = 0; i < endpoints_.size() && !stop_; ++i) {
-      etcdserverpb::StatusRequest request;
+  while (!crew_.is_stopping()) {
+    for (size_t i = 0; i < endpoints_.size() && !crew_.is_stopping(); ++i) {
       etcdserverpb::StatusResponse response;
-      const CallResult result = client.Probe(
-          endpoints_[i], Bind<Maintenance>(&Maintenance::Stub::Status, request, &response));
+      const CallResult result = tools::ctl::AskStatus(&client, endpoints_[i], &response);
       if (result.verdict != Verdict::kDone) continue;
       name_of_member_[response.header().member_id()] = names_[i];
       revisions_.Add(response.header().member_id(), names_[i], response.header().revision());
@@ -104,10 +103,8 @@ Status WaitUntilAllServe(const std::vector<std::string>& endpoints, double secon
       etcdserverpb::RangeRequest request;
       request.set_key("torture");
       etcdserverpb::RangeResponse response;
-      const CallResult result =
-          client.Probe(endpoint, Bind<KV>(&KV::Stub::Range, request, &response));
-      if (result.verdict == Verdict::kDone) return Status::Ok();
-      return {Code::kUnavailable, endpoint + " does not serve: " + result.error};
+      return FromResult(client.Probe(endpoint, Bind<KV>(&KV::Stub::Range, request, &response)),
+                        endpoint + " does not serve");
     });
     RAFTKV_RETURN_IF_ERROR(watched);
     RAFTKV_RETURN_IF_ERROR(serves);
@@ -120,10 +117,8 @@ Status CompareHashes(const std::vector<std::string>& endpoints, double seconds) 
   etcdserverpb::RangeRequest range;
   range.set_key("torture");
   etcdserverpb::RangeResponse newest;
-  RAFTKV_RETURN_IF_ERROR(Until(seconds, [&]() -> Status {
-    const CallResult result = client.Read(Bind<KV>(&KV::Stub::Range, range, &newest));
-    return result.verdict == Verdict::kDone ? Status::Ok()
-                                            : Status(Code::kUnavailable, result.error);
+  RAFTKV_RETURN_IF_ERROR(Until(seconds, [&] {
+    return tools::ctl::CallStatus(client.Read(Bind<KV>(&KV::Stub::Range, range, &newest)));
   }));
   etcdserverpb::HashKVRequest request;
   request.set_revision(newest.header().revision());
@@ -134,21 +129,14 @@ Status CompareHashes(const std::vector<std::string>& endpoints, double seconds) 
       etcdserverpb::HashKVResponse response;
       const CallResult result =
           client.Probe(endpoint, Bind<Maintenance>(&Maintenance::Stub::HashKV, request, &response));
-      if (result.verdict != Verdict::kDone) {
-        return {Code::kUnavailable, endpoint + " has no hash: " + result.error};
-      }
-      hashes.push_back(response.hash());
-      return Status::Ok();
+      if (result.verdict == Verdict::kDone) hashes.push_back(response.hash());
+      return FromResult(result, endpoint + " has no hash");
     }));
   }
-  for (const uint32_t hash : hashes) {
-    if (hash != hashes[0]) {
-      return {Code::kCorruption, "the nodes hold different data at revision " +
-                                     std::to_string(request.revision()) + ":" +
-                                     Describe(endpoints, hashes)};
-    }
-  }
-  return Status::Ok();
+  if (std::ranges::count(hashes, hashes[0]) == std::ssize(hashes)) return Status::Ok();
+  return {Code::kCorruption, "the nodes hold different data at revision " +
+                                 std::to_string(request.revision()) + ":" +
+                                 Describe(endpoints, hashes)};
 }
 
 }  // namespace raftkv::torture

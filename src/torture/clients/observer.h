@@ -1,15 +1,15 @@
 // Asks the nodes which of them leads, and checks that they hold the same data.
 #pragma once
 
-#include <atomic>
 #include <functional>
 #include <map>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "common/status.h"
+#include "tools/client/client.h"
+#include "torture/clients/crew.h"
 #include "torture/clients/recorder.h"
 #include "torture/judges/revision_judge.h"
 
@@ -20,9 +20,8 @@ class Observer {
  public:
   // Starts asking the nodes at `endpoints`. `names` are their names in messages.
   Observer(std::vector<std::string> endpoints, std::vector<std::string> names, bool has_power_cuts);
-  ~Observer();
 
-  void Stop();
+  void Stop() { crew_.Stop(); }
   // Returns the changes of the leader. Call it after Stop.
   const std::vector<LeaderChange>& leader_changes() const { return changes_; }
   // Describes a term that had two leaders; empty if there was none.
@@ -39,9 +38,11 @@ class Observer {
   std::map<uint64_t, std::string> name_of_member_;
   std::string two_leaders_;
   RevisionJudge revisions_;
-  std::atomic<bool> stop_{false};
-  std::thread thread_;
+  Crew crew_;
 };
+
+// Returns OK if the call succeeded, and otherwise kUnavailable with `what` before its error.
+Status FromResult(const tools::ctl::CallResult& result, const std::string& what);
 
 // Calls `done` until it returns OK or kCorruption, and returns that. After `seconds`, returns
 // kDeadlineExceeded with the last message.

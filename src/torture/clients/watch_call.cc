@@ -1,10 +1,10 @@
 #include "torture/clients/watch_call.h"
 
 #include <chrono>
-#include <condition_variable>
-#include <mutex>
+#include <stop_token>
 #include <thread>
 
+#include "common/stop.h"
 #include "rpc.grpc.pb.h"
 
 namespace raftkv::torture {
@@ -23,29 +23,17 @@ grpc::Status Watch(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientCo
   for (const etcdserverpb::WatchRequest& request : requests) {
     if (!stream->Write(request)) break;
   }
-  std::mutex mutex;
-  std::condition_variable changed;
-  bool is_over = false;
-  std::thread asker([&] {
+  std::jthread asker([&](const std::stop_token& stop) {
     etcdserverpb::WatchRequest progress;
     progress.mutable_progress_request();
-    std::unique_lock lock(mutex);
-    while (!changed.wait_for(lock, kAskProgressEvery, [&] { return is_over; })) {
-      lock.unlock();
-      const bool leaves = wants_to_leave();
-      if (leaves) context->TryCancel();
-      const bool goes_on = !leaves && stream->Write(progress);
-      lock.lock();
-      if (!goes_on) return;
+    while (!WaitForStop(stop, kAskProgressEvery)) {
+      if (wants_to_leave()) return context->TryCancel();
+      if (!stream->Write(progress)) return;
     }
   });
   etcdserverpb::WatchResponse response;
   while (stream->Read(&response)) on_response(response);
-  {
-    std::lock_guard lock(mutex);
-    is_over = true;
-  }
-  changed.notify_one();
+  asker.request_stop();
   asker.join();
   return stream->Finish();
 }

@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 #include <iterator>
+#include <thread>
 #include <utility>
 
 #include "common/errors/wire_texts.h"
@@ -165,7 +166,8 @@ class Watchers::Watcher {
   }
 
   bool WantsToLeave() const {
-    return all_->stop_ || is_compacted_ || (!all_->stays_ && steady_clock::now() > leave_at_);
+    return all_->crew_.is_stopping() || is_compacted_ ||
+           (!all_->stays_ && steady_clock::now() > leave_at_);
   }
 
   void Problem(const std::string& what, const WatchResponse& response) {
@@ -292,20 +294,12 @@ Watchers::Watchers(const Options& options, std::vector<std::string> endpoints, s
   }
 }
 
-Watchers::~Watchers() { Stop(); }
+Watchers::~Watchers() = default;
 
 void Watchers::Start() {
-  for (const auto& watcher : watchers_) {
-    threads_.emplace_back([this, &watcher] {
-      while (!stop_) watcher->Watch();
-    });
-  }
-}
-
-void Watchers::Stop() {
-  stop_ = true;
-  for (std::thread& thread : threads_) thread.join();
-  threads_.clear();
+  crew_.Start(options_.watchers, [this](int i) {
+    while (!crew_.is_stopping()) watchers_[static_cast<size_t>(i)]->Watch();
+  });
 }
 
 Status Watchers::WaitUntilServed(const StoreHistory& history, double seconds) const {

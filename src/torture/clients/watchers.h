@@ -7,10 +7,10 @@
 #include <memory>
 #include <mutex>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "common/status.h"
+#include "torture/clients/crew.h"
 #include "torture/clients/historian.h"
 #include "torture/clients/recorder.h"
 #include "torture/judges/store_history.h"
@@ -35,7 +35,7 @@ class Watchers {
   // Waits until every watch has been served to the end of `history`. After `seconds`, returns
   // kDeadlineExceeded and names a watch that has not.
   Status WaitUntilServed(const StoreHistory& history, double seconds) const;
-  void Stop();
+  void Stop() { crew_.Stop(); }
 
   // Returns what arrived on all streams. Call it after Stop.
   const std::vector<WatchRecord>& records() const { return records_; }
@@ -53,11 +53,10 @@ class Watchers {
   const Historian* const historian_;
   Recorder* const recorder_;
   std::atomic<bool> stays_{false};
-  std::atomic<bool> stop_{false};
   std::mutex mutex_;
   std::vector<WatchRecord> records_;
   std::vector<std::unique_ptr<Watcher>> watchers_;
-  std::vector<std::thread> threads_;
+  Crew crew_;
 };
 
 }  // namespace raftkv::torture

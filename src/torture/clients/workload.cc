@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <thread>
 #include <utility>
 
 #include "common/errors/wire_texts.h"
@@ -299,27 +300,19 @@ Workload::Workload(const Options& options, std::vector<std::string> endpoints, R
   }
 }
 
-Workload::~Workload() { Stop(); }
-
 std::string Workload::Prefix(size_t group, uint64_t epoch) const {
   return prefix() + "g" + std::to_string(group) + "/e" + std::to_string(epoch) + "/";
 }
 
 void Workload::Start() {
-  for (int i = 0; i < options_.clients; ++i) threads_.emplace_back([this, i] { Run(i); });
-}
-
-void Workload::Stop() {
-  stop_ = true;
-  for (std::thread& thread : threads_) thread.join();
-  threads_.clear();
+  crew_.Start(options_.clients, [this](int i) { Run(i); });
 }
 
 void Workload::Run(int number) {
   Worker worker(this, number, static_cast<size_t>(number) % groups_.size());
   const auto pause = std::chrono::microseconds(1'000'000LL * options_.clients / options_.rate);
   auto next = std::chrono::steady_clock::now();
-  while (!stop_) {
+  while (!crew_.is_stopping()) {
     worker.Step();
     // At the rate that was asked for, but without making up for what was slow.
     next = std::max(next + pause, std::chrono::steady_clock::now());

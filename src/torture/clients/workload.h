@@ -6,11 +6,11 @@
 #include <cstdint>
 #include <memory>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "common/rng.h"
 #include "tools/client/client.h"
+#include "torture/clients/crew.h"
 #include "torture/clients/recorder.h"
 #include "torture/options.h"
 
@@ -23,7 +23,6 @@ class Workload {
  public:
   // Prepares clients that call `endpoints` at random. `recorder` must outlive this object.
   Workload(const Options& options, std::vector<std::string> endpoints, Recorder* recorder);
-  ~Workload();
 
   // Returns the name that the client with this number has in the history.
   static std::string ClientName(int number) { return "c" + std::to_string(number); }
@@ -33,7 +32,7 @@ class Workload {
 
   void Start();
   // Stops the clients, and waits for the calls that are under way.
-  void Stop();
+  void Stop() { crew_.Stop(); }
   // Reads all keys at each endpoint, linearizably. Returns kDeadlineExceeded if one is silent.
   Status ReadAll();
 
@@ -52,8 +51,7 @@ class Workload {
   Recorder* const recorder_;
   const std::string run_;  // part of every key, so that runs don't share keys
   std::vector<std::unique_ptr<Group>> groups_;
-  std::atomic<bool> stop_{false};
-  std::vector<std::thread> threads_;
+  Crew crew_;
 };
 
 }  // namespace raftkv::torture

@@ -6,19 +6,18 @@
 #include <chrono>
 #include <iterator>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "torture/clients/observer.h"
 #include "torture/security.h"
+#include "torture/waiting.h"
 
 namespace raftkv::torture {
 namespace {
 
 using std::chrono::milliseconds;
-using std::chrono::steady_clock;
 using tools::ctl::Bind;
 using tools::ctl::CallResult;
 using tools::ctl::Verdict;
@@ -27,19 +26,13 @@ constexpr double kStopSeconds = 30;
 constexpr double kUndecidedSeconds = 10;
 constexpr double kRefusedWithin = 60;
 constexpr double kRepairedWithin = 60;
-constexpr milliseconds kLookEvery{20};
 // Answered while some are behind, so that there is something to lose.
 constexpr uint64_t kOperationsMissed = 50;
 // By a cluster that forgot something, so that the checker has something to see.
 constexpr uint64_t kOperationsAfter = 500;
-constexpr std::chrono::seconds kOperationsWithin{5};
+constexpr double kOperationsSeconds = 5;
 // What the refusal has to name.
 constexpr const char* kAdvice[] = {"--heal", "member heal"};
-
-Status FromResult(const CallResult& result, const std::string& what) {
-  if (result.verdict == Verdict::kDone) return Status::Ok();
-  return {Code::kUnavailable, what + ": " + result.error};
-}
 
 }  // namespace
 
@@ -102,10 +95,7 @@ Status Wipe::StartAllBut(int except) {
 
 void Wipe::WaitForOperations(uint64_t count) const {
   const uint64_t enough = recorder_->ok() + count;
-  const auto deadline = steady_clock::now() + kOperationsWithin;
-  while (recorder_->ok() < enough && steady_clock::now() < deadline) {
-    std::this_thread::sleep_for(kLookEvery);
-  }
+  WaitFor(kOperationsSeconds, [&] { return recorder_->ok() >= enough; });
 }
 
 Wipe::Outcome Wipe::Look(double seconds) {
@@ -120,11 +110,8 @@ Wipe::Outcome Wipe::Look(double seconds) {
       if (refused || !cluster_->is_raftkv()) outcome = Outcome::kRefused;
       return Status::Ok();
     }
-    etcdserverpb::StatusRequest request;
     etcdserverpb::StatusResponse response;
-    const CallResult result = client_.Probe(
-        node.endpoint, Bind<etcdserverpb::Maintenance>(&etcdserverpb::Maintenance::Stub::Status,
-                                                       request, &response));
+    const CallResult result = tools::ctl::AskStatus(&client_, node.endpoint, &response);
     if (result.verdict == Verdict::kDone) outcome = Outcome::kServed;
     return FromResult(result, "it does not serve");
   });

@@ -1,14 +1,15 @@
 #include "torture/program/program_faults.h"
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 #include "rpc.grpc.pb.h"
 #include "tools/ctl/call.h"
 #include "torture/clients/observer.h"
-#include "torture/program/waiting.h"
 #include "torture/reports/program_report.h"
 #include "torture/security.h"
+#include "torture/waiting.h"
 
 namespace raftkv::torture {
 namespace {
@@ -134,11 +135,10 @@ std::optional<int64_t> ProgramFaults::GrantedSeconds(int64_t lease) {
   using etcdserverpb::Lease;
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(lease);
-  etcdserverpb::LeaseTimeToLiveResponse response;
-  const tools::ctl::CallResult result =
-      client_.Read(tools::ctl::Bind<Lease>(&Lease::Stub::LeaseTimeToLive, request, &response));
-  if (result.verdict != tools::ctl::Verdict::kDone) return std::nullopt;
-  return response.grantedttl();
+  const auto response =
+      tools::ctl::CallRead<Lease>(&client_, &Lease::Stub::LeaseTimeToLive, request);
+  if (!response.ok()) return std::nullopt;
+  return response->grantedttl();
 }
 
 std::string ProgramFaults::OutlastLeases(int copy) {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "common/text.h"
-#include "torture/program/waiting.h"
+#include "torture/waiting.h"
 
 namespace raftkv::torture {
 namespace {

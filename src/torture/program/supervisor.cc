@@ -10,12 +10,13 @@
 #include <cstdlib>
 #include <filesystem>
 #include <sstream>
+#include <thread>
 #include <utility>
 
 #include "torture/clients/recorder.h"
 #include "torture/process.h"
 #include "torture/program/keeper.h"
-#include "torture/program/waiting.h"
+#include "torture/waiting.h"
 
 namespace raftkv::torture {
 namespace {
