@@ -138,7 +138,7 @@ def test_a_load_never_goes_to_the_endpoints_of_the_environment(variable):
 
 
 # Each of these ends before it connects.
-@pytest.mark.parametrize("command", ["raftkvctl get k --command-timeout=x", "raftkv-dump import /no/file"])
+@pytest.mark.parametrize("command", ["raftkvctl get k --cacert=/no/file", "raftkv-dump import /no/file"])
 def test_tools_say_that_they_ignore_the_variables_of_etcdctl(command):
     def is_noted(*flags, **environment):
         said = run(*command.split(), *flags, ETCDCTL_ENDPOINTS="127.0.0.1:1", ETCDCTL_USER="u:hunter2", **environment)
