@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "common/formats/integer.h"
 #include "store/validate.h"
 
 namespace raftkv::server {
@@ -23,11 +24,7 @@ StatusOr<store::SessionRef> ReadSession(std::optional<std::string_view> client,
     return InvalidArgument("raftkv: the session's client id is empty");
   }
   session.client = *client;
-  if (sequence) {
-    const char* last = sequence->data() + sequence->size();
-    const auto [end, error] = std::from_chars(sequence->data(), last, session.sequence);
-    if (error != std::errc() || end != last) session.sequence = 0;  // refused below
-  }
+  if (sequence) session.sequence = ParseInteger<uint64_t>(*sequence).value_or(0);  // 0 is refused
   RAFTKV_RETURN_IF_ERROR(store::ValidateSession(session));
   return session;
 }

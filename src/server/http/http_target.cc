@@ -1,8 +1,8 @@
 #include "server/http/http_target.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "common/formats/integer.h"
 #include "common/percent.h"
 
 namespace raftkv::server {
@@ -49,11 +49,8 @@ std::string TextParameter(const Target& target, const std::string& name) {
 }
 
 std::optional<int64_t> ReadNumber(std::string_view text) {
-  int64_t value = 0;
-  const char* last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, value);
-  if (error != std::errc() || end != last || value < 0) return std::nullopt;
-  return value;
+  const std::optional<int64_t> value = ParseInteger<int64_t>(text);
+  return value >= 0 ? value : std::nullopt;
 }
 
 StatusOr<int64_t> NumberParameter(const Target& target, const std::string& name, int64_t fallback) {

@@ -2,10 +2,10 @@
 
 #include <absl/strings/escaping.h>
 
-#include <charconv>
 #include <string_view>
 #include <utility>
 
+#include "common/formats/integer.h"
 #include "common/log.h"
 #include "common/log_pause.h"
 #include "common/percent.h"
@@ -17,12 +17,7 @@ namespace raftkv::server {
 namespace {
 
 // Reads a number, or returns 0.
-uint64_t ParseId(std::string_view text) {
-  uint64_t value = 0;
-  const char* last = text.data() + text.size();
-  const auto [end, error] = std::from_chars(text.data(), last, value);
-  return error == std::errc() && end == last ? value : 0;
-}
+uint64_t ParseId(std::string_view text) { return ParseInteger<uint64_t>(text).value_or(0); }
 
 // `find` returns the metadata of a name, or "".
 template <typename Find>

@@ -1,13 +1,13 @@
 #include "store/files/engine_files.h"
 
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
 #include <memory>
 #include <string_view>
 
 #include <rocksdb/file_system.h>
 
+#include "common/formats/integer.h"
 #include "common/mutation.h"
 #include "store/files/rocksdb_status.h"
 
@@ -146,10 +146,8 @@ Status RenameNew(const std::string& from, const std::string& to, rocksdb::Env* e
 
 uint64_t FileNumber(std::string_view name, std::string_view suffix) {
   if (!name.ends_with(suffix)) return 0;
-  const char* const end = name.data() + name.size() - suffix.size();
-  uint64_t number = 0;
-  const auto [parsed_to, error] = std::from_chars(name.data(), end, number);
-  return error == std::errc() && parsed_to == end ? number : 0;
+  name.remove_suffix(suffix.size());
+  return ParseInteger<uint64_t>(name).value_or(0);
 }
 
 uint64_t WalNumber(const std::string& name) { return FileNumber(name, ".log"); }
