@@ -85,18 +85,7 @@ void MemoryKeeper::WeighLongKeys(MemoryPlanner::Time now) {
   key_refusals_ = refusals;
   is_weighing_ = true;
   resizer_.Post([this, counted] {
-    const uint64_t needed_before = LimitForLongKeys(long_key_weight_);
     long_key_weight_ = store::MeasureState(engine_).long_key_weight;
-    // Such keys may come with a restore, or from a member that has more memory. The node goes on,
-    // because it often survives, and only a running node can delete them.
-    const uint64_t needed = LimitForLongKeys(long_key_weight_);
-    if (const uint64_t limit = budget_->limit_bytes(); needed > limit && needed_before <= limit) {
-      LogEvent(EventKind::kProcess, LogLevel::kWarning,
-               "this member stores so many versions of keys of 8 KiB or more that it needs a "
-               "memory limit of at least {} MiB, but has {} MiB. It may be killed when it merges "
-               "tables; give it more memory, or delete such keys, compact and then defragment",
-               (needed >> 20) + 1, limit >> 20);
-    }
     // What was admitted meanwhile stays counted.
     budget_->Add(MemoryBudget::kLongKeys, static_cast<int64_t>(long_key_weight_ - counted));
     is_weighing_ = false;

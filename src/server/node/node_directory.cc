@@ -18,6 +18,7 @@
 #include "server/peer/srv_discovery.h"
 #include "server/process/foreign_directory.h"
 #include "server/snapshot/backup.h"
+#include "store/engine/state_size.h"
 #include "wal/first_start.h"
 
 namespace raftkv::server {
@@ -58,6 +59,19 @@ start::Flags StartFlags(const ServerOptions& options, const MemberIdentity& iden
   flags.restore = {options.restores_if_empty, options.restore_history, options.restore_to,
                    static_cast<int64_t>(options.backup.lag_ms)};
   return flags;
+}
+
+// Puts stop at less than a third of what a start allows. But a restore, or a lower limit, can leave a
+// member with any amount, and its first merge would kill it.
+Status CheckRoomForKeys(const ServerOptions& options, store::Engine* engine) {
+  const uint64_t needed = store::MeasureState(engine).long_key_weight / 5 * 2;
+  if (needed <= options.FirstMemoryPlan().limit_bytes) return Status::Ok();
+  return {Code::kFailedPrecondition,
+          "the data has so many versions of keys of 8 KiB or more that merging its tables needs a "
+          "memory limit of at least " +
+              std::to_string((needed >> 20) + 1) +
+              " MiB. Give the member that much, at least until you have deleted such keys, "
+              "compacted and defragmented"};
 }
 
 class MachineHost final : public start::StartHost {
@@ -205,6 +219,7 @@ StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options, const Me
   do {
     RAFTKV_ASSIGN_OR_RETURN(std::unique_ptr<start::Started> started, starter.Step());
     if (started == nullptr) continue;
+    RAFTKV_RETURN_IF_ERROR(CheckRoomForKeys(options, started->data.engine.get()));
     identity.id = started->standing.member;
     identity.cluster_id = started->standing.history.cluster;
     identity.history->Set(started->standing.history);

@@ -13,6 +13,8 @@
 #include <rocksdb/flush_block_policy.h>
 #include <rocksdb/table.h>
 
+#include "store/engine/long_keys.h"
+
 namespace raftkv::store {
 
 // It keeps the name of RocksDB's usual policy, so that ldb can read the OPTIONS file.
@@ -45,7 +47,10 @@ class LongKeyBlocks : public rocksdb::FlushBlockBySizePolicyFactory {
       }
       // The largest keys stay together for as long as that costs no second copy.
       const bool is_free = keys_ < restart_keys_ && key.size() + value.size() < 2 * shared;
-      const bool is_early = bytes_ < std::min(kBlockPerIndexByte * shared, kBlockBytesMax);
+      // Blocks of very long keys grow with the index, so that both grow only with the root of their number.
+      const size_t bytes_max =
+          std::max(kBlockBytesMax, shared < kLongKeyBytes ? 0 : index_bytes_ / 2);
+      const bool is_early = bytes_ < std::min(kBlockPerIndexByte * shared, bytes_max);
       // They begin a block, so that the small keys before them don't use up that room.
       const bool is_first = keys_ > 0 && key.size() > kBlockBytesMax && key.size() > 2 * shared;
       const bool begins_block = is_first || (!is_free && !is_early && by_size_->Update(key, value));

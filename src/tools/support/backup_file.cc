@@ -2,8 +2,6 @@
 
 #include <filesystem>
 
-#include "common/machine/memory_plan.h"
-#include "store/engine/state_size.h"
 #include "tools/support/progress.h"
 
 namespace raftkv::tools {
@@ -36,17 +34,6 @@ StatusOr<store::SnapshotFileInfo> RestoreBackupFile(const std::string& path,
   };
   RAFTKV_RETURN_IF_ERROR(store::RestoreChunks(header.applied, options, fill));
   return info;
-}
-
-std::string NoteOnLongKeys(const store::EngineOptions& database) {
-  constexpr uint64_t kSmallLimitBytes = 64 << 20;
-  const auto engine = store::Engine::OpenReadOnly(database);
-  if (!engine.ok()) return "";  // the node says why
-  const uint64_t needed = LimitForLongKeys(store::MeasureState(engine->get()).long_key_weight);
-  if (needed <= kSmallLimitBytes) return "";
-  return "note: the data has so many versions of keys of 8 KiB or more that each member needs a "
-         "memory limit of at least " +
-         std::to_string((needed >> 20) + 1) + " MiB; with less, it may be killed\n";
 }
 
 }  // namespace raftkv::tools

@@ -16,8 +16,4 @@ StatusOr<store::SnapshotFileInfo> RestoreBackupFile(const std::string& path,
                                                     const store::SnapshotHeader& header,
                                                     const store::RestoreOptions& options);
 
-// Returns a line that says how much memory the very long keys in a restored database need, or "" if
-// that is too little to matter.
-std::string NoteOnLongKeys(const store::EngineOptions& database);
-
 }  // namespace raftkv::tools

@@ -14,7 +14,7 @@ from harness.client import Client, RpcFailed, attempt, op_put, op_range, prefix_
 from harness.lease import Leases
 from harness.messages import message
 from harness.services import Service
-from harness.tools import raftkvctl, run_raftkvctl
+from harness.tools import raftkvctl
 from harness.wait import wait_until
 from harness.watch import WatchStream
 from memory_limit import LIMIT, MARKS, RANDOM, TOO_MANY, assert_peak_below, at_once, limited_node
@@ -107,24 +107,27 @@ def test_more_long_keys_than_a_merge_could_hold_are_refused(make_cluster, key_by
     assert_peak_below(node)
 
 
-def test_a_restore_and_a_small_member_say_how_much_memory_long_keys_need(make_cluster, tmp_path):
-    source = limited_node(make_cluster).start().wait_ready()
-    for _ in range(52):
-        insist(source.client.put, RANDOM[:1_000_000], b"v")
+def test_a_restored_member_merges_more_long_keys_than_it_would_take_or_does_not_start(make_cluster, tmp_path):
+    key = RANDOM[:1_000_000]
+    source = limited_node(make_cluster, limit=4 << 30).start().wait_ready()
+    for _ in range(600):
+        insist(source.client.put, key, b"v")
     raftkvctl([source], "snapshot", "save", tmp_path / "snapshot")
+    source.kill()
     node = limited_node(make_cluster, initial_cluster_token="restored")
-    restored = run_raftkvctl([], "snapshot", "restore", tmp_path / "snapshot", "--no-bump-revision",
-                             "--name", node.name, "--data-dir", node.data_dir,
-                             "--initial-cluster-token", "restored", "--initial-advertise-peer-urls", node.peer_url)
-    assert restored.returncode == 0 and b"a memory limit of at least 67 MiB" in restored.stderr
+    raftkvctl([], "snapshot", "restore", tmp_path / "snapshot", "--name", node.name, "--data-dir", node.data_dir,
+              "--no-bump-revision", "--initial-cluster-token", "restored",
+              "--initial-advertise-peer-urls", node.peer_url)
+
+    assert node.start(memory_limit_bytes=128 << 20).process.wait(60) != 0
+    assert "needs a memory limit of at least 230 MiB" in node.log_text()
 
     node.start().wait_ready(60)
-    wait_until(lambda: node.metric("raftkv_memory_long_keys_bytes"), "the keys are weighed")
-    assert "needs a memory limit" not in node.log_text()
-    node.kill()
-    node.start(memory_limit_bytes=64 << 20).wait_ready(60)
-    node.wait_for_log("needs a memory limit of at least 67 MiB, but has 64 MiB")
-    assert node.client.get(RANDOM[:1_000_000]) == b"v"
+    for neighbour in (b"\0", b"\xff"):
+        node.client.put(neighbour, b"v")
+    node.client.invoke("Maintenance/Defragment", 120)
+    restart_within_the_limit(node)
+    assert node.client.get(key) == b"v"
 
 
 def test_a_migration_is_held_to_the_same_limits_as_puts(make_cluster):

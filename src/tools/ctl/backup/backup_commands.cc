@@ -167,7 +167,6 @@ StatusOr<std::string> RestoreToDirectory(const Output& output, BackupSourceFlags
     RAFTKV_ASSIGN_OR_RETURN(moment, WithRebuiltState(output, source, target, restore));
     return Status::Ok();
   }));
-  *output.err << NoteOnLongKeys(options.engine);
   std::string text = "restored revision " + std::to_string(moment.revision) + ", last changed " +
                      FormatMoment(moment.time_ms) + ", into " + data_dir + "; ";
   // "1h ago" and "the newest" mean something else a minute later.

@@ -221,7 +221,6 @@ int RunSnapshotRestore(const Output& output, const RestoreFlags& flags) {
                             ? RestoreEtcdFile(output, flags, data_dir, *options, &info)
                             : RestoreOwnFile(flags, data_dir, *options, &info);
   if (!status.ok()) return Fail(output, kCommand, status.message());
-  *output.err << NoteOnLongKeys(options->engine);
   *output.err << "raftkvctl: restored revision " << info.header.applied.revision << " ("
               << info.keys << " keys) into " << data_dir << " for member "
               << IdText(options->identity.node.value()) << " of cluster "
