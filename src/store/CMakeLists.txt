@@ -35,5 +35,6 @@ raftkv_library(raftkv_store
     snapshot/zstd_stream.cc
     records/calendar.cc records/times.cc tables/revision_times.cc
     mvcc/sliced_versions.cc slices/sliced_batch.cc slices/sorted_run.cc
-    mvcc/growth.cc mvcc/prefix_counts.cc records/rules.cc mvcc/versions_ahead.cc
+    quotas/growth.cc quotas/prefix_counts.cc quotas/quota_limits.cc quotas/quota_applier.cc
+    records/rules.cc mvcc/versions_ahead.cc
   DEPENDS raftkv_engine raftkv_proto OpenSSL::Crypto PkgConfig::ZSTD)

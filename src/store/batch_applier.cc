@@ -9,7 +9,7 @@
 #include "common/etcd_errors.h"
 #include "common/membership_codec.h"
 #include "common/mutation.h"
-#include "store/mvcc/growth.h"
+#include "store/quotas/growth.h"
 #include "store/records/alarm.h"
 #include "store/records/member.h"
 #include "store/records/mvcc.h"
@@ -63,7 +63,8 @@ void SetStatus(Status status, ApplyResult* result) {
 BatchApplier::BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases,
                            ClusterState* cluster, LiveIndex* live, const AppliedRecord& before,
                            std::shared_ptr<const AuthState> auth, rocksdb::WriteBatch* batch,
-                           SlicedBatch* slices, std::vector<Change>* changes)
+                           SlicedBatch* slices, std::vector<Change>* changes, PrefixCounts* counts,
+                           QuotaApplier::Counter counter)
     : sessions_(sessions),
       leases_(leases),
       cluster_(cluster),
@@ -72,7 +73,8 @@ BatchApplier::BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* l
       writer_(engine->db(), engine->kv(), live, leases, before.revision, batch, slices, changes),
       lease_applier_(leases, &writer_, &applied_),
       rights_applier_(std::move(auth), leases, &applied_),
-      copy_applier_(engine->db(), &writer_, &lease_applier_, &applied_, &cluster->copy) {}
+      copy_applier_(engine->db(), &writer_, &lease_applier_, &applied_, &cluster->copy),
+      quota_applier_(counts, std::move(counter), &writer_) {}
 
 void BatchApplier::Apply(const Entry& entry, bool awaited, ApplyResult* result) {
   RAFTKV_CHECK(entry.index == applied_.position.index + 1,
@@ -129,7 +131,7 @@ void BatchApplier::ApplyCommand(const Command& command, bool awaited, ApplyResul
   } else {
     // Wanted by the session, on every member.
     Execute(command, /*answer_wanted=*/true, result);
-    // A refused write is not recorded: it may come again after a login, or with other bounds.
+    // A refused write is not recorded: it may come again after a login, or when there is room.
     if (IsRefusedByRights(result->status) || result->status.reason() == Reason::kQuotaExceeded)
       return;
     SessionRecord record = ToSessionRecord(*result);
@@ -157,12 +159,22 @@ const Request* BatchApplier::ParseAllowed(const Command& command, ApplyResult* r
   return nullptr;
 }
 
+bool BatchApplier::FitsQuotas(const Command& command, const auto& write, ApplyResult* result) {
+  SetStatus(
+      quota_applier_.Check(command.quotas, *cluster_->rules, applied_.compact_revision, write),
+      result);
+  return result->status.ok();
+}
+
 template <typename Request, typename Response>
 void BatchApplier::Write(const Command& command, bool answer_wanted,
                          Status (Transaction::*write)(const Request&, Response*),
                          ApplyResult* result) {
   const auto* request = ParseAllowed<Request>(command, result);
   if (request == nullptr) return;
+  if constexpr (std::is_same_v<Request, etcdserverpb::TxnRequest>) {
+    if (!FitsQuotas(command, *request, result)) return;
+  }
   const auto run = [&](Transaction& transaction, Response* response) {
     return (transaction.*write)(*request, response);
   };
@@ -174,7 +186,8 @@ void BatchApplier::ExecutePut(const Command& command, bool answer_wanted, ApplyR
   const std::optional<std::string_view> value = ParsePutBody(command.body, request);
   RAFTKV_CHECK(value.has_value(), "a put command can't be parsed");
   result->status = rights_applier_.Check(command, *request);
-  if (!result->status.ok()) return;
+  if (!result->status.ok() || !FitsQuotas(command, PutSize(*request, value->size()), result))
+    return;
   const auto run = [&](Transaction& transaction, etcdserverpb::PutResponse* response) {
     return transaction.Put(*request, *value, response);
   };
@@ -226,11 +239,6 @@ void BatchApplier::Execute(const Command& command, bool answer_wanted, ApplyResu
   if (copy_applier_.is_read_only() && WouldSpoilCopy(command)) {
     result->status = ErrReadOnlyCopy();
     return;
-  }
-  if (!command.bounds.empty()) {
-    const ReadBounds now{writer_.begin_revision(), applied_.compact_revision};
-    SetStatus(CheckGrowthBounds(writer_.view(), now, command), result);
-    if (!result->status.ok()) return;
   }
   switch (command.type) {
     case CommandType::kPut:
@@ -334,7 +342,7 @@ Status BatchApplier::ChangeRule(const raftkvpb::RuleChange& change) {
     Put(RuleKey(rule), EncodeRuleRecord(rule));
   }
   cluster_->rules = std::make_shared<const Rules>(std::move(rules));
-  cluster_changed_ = true;
+  cluster_changed_ = rules_changed_ = true;
   return Status::Ok();
 }
 

@@ -15,6 +15,7 @@
 #include "store/lease_applier.h"
 #include "store/mvcc/batch_writer.h"
 #include "store/mvcc/txn.h"
+#include "store/quotas/quota_applier.h"
 #include "store/records/applied_record.h"
 #include "store/records/apply_result.h"
 #include "store/records/command.h"
@@ -37,10 +38,11 @@ class BatchApplier {
  public:
   // Starts a batch. `before` and `auth` are the state before the batch. `cluster` and `live` are
   // kept up to date. `batch` must be empty, and receives the changes. `slices` and `changes`
-  // are as for BatchWriter.
+  // are as for BatchWriter, and the last two as for QuotaApplier.
   BatchApplier(Engine* engine, SessionTable* sessions, LeaseTable* leases, ClusterState* cluster,
                LiveIndex* live, const AppliedRecord& before, std::shared_ptr<const AuthState> auth,
-               rocksdb::WriteBatch* batch, SlicedBatch* slices, std::vector<Change>* changes);
+               rocksdb::WriteBatch* batch, SlicedBatch* slices, std::vector<Change>* changes,
+               PrefixCounts* counts, QuotaApplier::Counter counter);
 
   // Applies one entry. Aborts if it does not follow the last one or can't be decoded. `awaited`
   // says whether somebody waits for the answer. If nobody does, `result` may lack the parts that
@@ -48,10 +50,12 @@ class BatchApplier {
   void Apply(const Entry& entry, bool awaited, ApplyResult* result);
 
   // Returns whether the next entry should go into another batch, because much memory is in use: by
-  // the changes until this batch is written, or by the answers until they are delivered.
+  // the changes until this batch is written, or by the answers until they are delivered. A batch also
+  // ends with a change of the rules, because it sums up its changes under the quotas that it began with.
   bool full() {
     const size_t changes = writer_.overlay_bytes() + writer_.batch()->GetDataSize();
-    return writer_.is_sliced() || changes + parsed_bytes_ + answer_bytes_ >= bytes_max_;
+    return writer_.is_sliced() || rules_changed_ ||
+           changes + parsed_bytes_ + answer_bytes_ >= bytes_max_;
   }
 
   // Adds what remains to the batch, including the applied record. Call this once, last.
@@ -59,6 +63,7 @@ class BatchApplier {
 
   const AppliedRecord& applied() const { return applied_; }
   BatchWriter& writer() { return writer_; }
+  const QuotaApplier& quotas() const { return quota_applier_; }
   // Returns whether the batch changed anything in the ClusterState.
   bool cluster_changed() const { return cluster_changed_; }
   // Returns the start of the last term that began in this batch, if one did.
@@ -78,6 +83,8 @@ class BatchApplier {
   template <typename Request, typename Response>
   void Write(const Command& command, bool answer_wanted,
              Status (Transaction::*write)(const Request&, Response*), ApplyResult* result);
+  // Returns whether the write fits its quotas. If not, puts the error into `result`.
+  bool FitsQuotas(const Command& command, const auto& write, ApplyResult* result);
   void ExecutePut(const Command& command, bool answer_wanted, ApplyResult* result);
   // Calls `write` with a Transaction and the response to fill in.
   template <typename Response, typename Function>
@@ -111,6 +118,7 @@ class BatchApplier {
   ClusterState* cluster_;
   AppliedRecord applied_;
   bool cluster_changed_ = false;
+  bool rules_changed_ = false;
   std::optional<TermStart> term_start_;
   TimedRevisions timed_;  // the last revisions, whose record is not in the batch yet
   const size_t bytes_max_;
@@ -121,6 +129,7 @@ class BatchApplier {
   LeaseApplier lease_applier_;
   RightsApplier rights_applier_;
   CopyApplier copy_applier_;
+  QuotaApplier quota_applier_;
 };
 
 }  // namespace raftkv::store

@@ -15,7 +15,7 @@
 #include "common/mutation.h"
 #include "store/batch_applier.h"
 #include "store/engine/iterator.h"
-#include "store/mvcc/prefix_counts.h"
+#include "store/quotas/prefix_counts.h"
 #include "store/records/mvcc.h"
 #include "store/records/rules.h"
 #include "store/slices/state_write.h"
@@ -225,9 +225,8 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const bool observed = is_observed();
   changes_.clear();
   BatchApplier applier(engine_, &*sessions_, &*leases_, &cluster_, &applying_->keys, current_,
-                       auth(), &batch_, &slices_, observed ? &changes_ : nullptr);
-  std::optional<PrefixChanges> under_quotas = prefix_counts_->BeginBatch();
-  if (under_quotas) applier.writer().SumUpIn(&*under_quotas);
+                       auth(), &batch_, &slices_, observed ? &changes_ : nullptr, prefix_counts(),
+                       [this](std::string_view prefix) { return CountPrefix(prefix); });
   size_t next = first;
   do {
     applier.Apply(entries[next], awaited[next], &(*results)[next]);
@@ -268,7 +267,7 @@ size_t KvStore::ApplySome(std::span<const Entry> entries, size_t first,
   const KeyWrites writes =
       is_sliced ? applying_->total.Follow(writer.sliced_writes(), current_.revision, has_gaps)
                 : applying_->total.Follow(*writer.overlay(), current_.revision, has_gaps);
-  if (under_quotas) prefix_counts_->Follow(*under_quotas, current_.revision);
+  applier.quotas().Publish(current_.revision);
   if (applier.cluster_changed()) TrackQuotas(/*has_same_keys=*/true);
   puts_ += writes.puts;
   deletes_ += writes.deletes;

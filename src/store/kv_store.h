@@ -165,8 +165,8 @@ class KvStore {
   uint64_t rules_stamp() const { return rules_stamp_.load(); }
   // Returns the use of the prefixes that have quotas. It includes a write before its client is answered.
   PrefixCounts* prefix_counts() const { return prefix_counts_.get(); }
-  // Completes the count of one of these prefixes, in one pass over its keys. Any thread, but only one
-  // at a time; waits for the disk.
+  // Completes the count of one of these prefixes, in one pass over its keys. Any thread; waits for
+  // the disk, or for another thread's pass.
   Status CountPrefix(std::string_view prefix, const MayGoOn& may_go_on = nullptr) const;
   // Returns whether the session has come as far as this write, so that applying the write would change
   // no key. `now_ms` is the time of the ClusterClock. Any thread; may wait for the disk.

@@ -14,9 +14,9 @@
 #include "store/kv_store.h"
 #include "store/mvcc/delete_count.h"
 #include "store/mvcc/live_hash.h"
-#include "store/mvcc/prefix_counts.h"
 #include "store/mvcc/take_view.h"
 #include "store/mvcc/txn.h"
+#include "store/quotas/prefix_counts.h"
 #include "store/records/session.h"
 #include "store/tables/lease_reader.h"
 #include "store/validate.h"
@@ -254,7 +254,10 @@ Status KvStore::ReadInBulk(const MayGoOn& may_go_on, const ViewReader& read) con
 }
 
 Status KvStore::CountPrefix(std::string_view prefix, const MayGoOn& may_go_on) const {
-  while (const std::optional<PrefixCounts::Pass> pass = prefix_counts_->BeginPass(prefix)) {
+  while (const std::shared_ptr<std::mutex> turn = prefix_counts_->TurnToCount(prefix)) {
+    const std::lock_guard lock(*turn);
+    const std::optional<PrefixCounts::Pass> pass = prefix_counts_->BeginPass(prefix);
+    if (!pass) break;
     RAFTKV_RETURN_IF_ERROR(ReadInBulk(may_go_on, [&](MvccView* view, const ReadBounds& bounds) {
       // A compaction has come between the two steps. The next pass has a newer revision.
       if (bounds.compact_revision > pass->revision) return Status::Ok();

@@ -6,7 +6,7 @@
 #include "common/check.h"
 #include "common/etcd_errors.h"
 #include "common/mutation.h"
-#include "store/mvcc/growth.h"
+#include "store/quotas/growth.h"
 #include "store/rights/authorize.h"
 
 namespace raftkv::store {

@@ -61,7 +61,7 @@ FUZZ_TARGET(command) {
               copy->time_ms == command->time_ms && copy->session == command->session &&
               copy->caller == command->caller && copy->body == command->body &&
               copy->ends_leases_whole == command->ends_leases_whole &&
-              copy->bounds == command->bounds,
+              copy->quotas == command->quotas,
           "a command changed when it was encoded");
   if (command->type != store::CommandType::kAuth || !valid.ok()) return;
   rights::Change change;

@@ -69,7 +69,7 @@ class Layer:
 # A folder, from the lowest to the highest within each group; each may include those above it.
 ENGINE = ["common", "store/files", "store/engine"]
 STORE = [*ENGINE, "store/merges", "store/records", "store/rights", "store/live", "store/slices", "store/tables",
-         "store/mvcc", "store/snapshot", "store"]
+         "store/mvcc", "store/quotas", "store/snapshot", "store"]
 ROOMS = "server/admission/rooms"
 MEMBER = [*STORE, ROOMS, "raft", "wal", "datadir", "start", "replay", "backup/place", "backup", "server/health",
           "server/replica", "server/watch", "server/lease"]

@@ -10,7 +10,7 @@ raftkv_test(store_test
           kv_store_test.cc lease_test.cc mvcc_test.cc put_body_test.cc raise_revision_test.cc read_cost_test.cc
           rights_applier_test.cc scenario_test.cc session_limits_test.cc snapshot_test.cc value_layout_test.cc
           aged_store_test.cc calendar_test.cc revision_times_test.cc slices_test.cc rules_test.cc
-          format_migration_test.cc quotas/growth_bounds_test.cc
+          format_migration_test.cc quotas/quota_applier_test.cc
   DEPENDS raftkv_store_harness)
 
 # The parts that have threads.

@@ -75,21 +75,31 @@ TEST(Command, RefusesWhatItDoesNotKnow) {
   EXPECT_EQ(CommandRequestId("short"), 0u);
 }
 
-TEST(Command, CarriesBounds) {
-  const std::vector<GrowthBound> bounds{{"", 0, 300}, {"p/", 2, 0}};
-  const std::string payload = EncodeCommand(CommandType::kTxn, 0, {}, "B", Caller{"u", 1}, bounds);
-  EXPECT_EQ(payload.substr(18), std::string("\x0a\x01u\x01\x02\0\0\xac\x02\x02p/\x02\0B", 15));
-  EXPECT_EQ(FeatureLevelOf(payload), 12u);
+TEST(Command, CarriesQuotas) {
+  const std::vector<CountedQuota> quotas{{"", 300}, {"p/", 0}};
+  const std::string payload = EncodeCommand(CommandType::kTxn, 0, {}, "B", Caller{"u", 1}, quotas);
+  EXPECT_EQ(payload.substr(18), std::string("\x0a\x01u\x01\x02\0\xac\x02\x02p/\0B", 13));
   const Command command = DecodeCommand(payload).value();
-  EXPECT_EQ(command.bounds, bounds);
+  EXPECT_EQ(command.quotas, quotas);
   EXPECT_EQ(command.body, "B");
   EXPECT_EQ(EncodeCommand(command), payload);
   for (size_t size = 0; size < payload.size() - 1; ++size) {
     EXPECT_FALSE(DecodeCommand(payload.substr(0, size)).ok()) << size;
   }
-  const std::vector<GrowthBound> unordered{{"p/", 0, 0}, {"p/", 0, 0}};
+  const std::vector<CountedQuota> unordered{{"p/", 0}, {"p/", 0}};
   EXPECT_FALSE(DecodeCommand(EncodeCommand(CommandType::kTxn, 0, {}, "", {}, unordered)).ok());
-  EXPECT_FALSE(DecodeCommand(EncodeCommand(CommandType::kCompact, 0, {}, "", {}, bounds)).ok());
+  EXPECT_FALSE(DecodeCommand(EncodeCommand(CommandType::kCompact, 0, {}, "", {}, quotas)).ok());
+}
+
+TEST(Command, LosesItsQuotasAtALeaderThatKnowsOfAnOlderMember) {
+  const std::vector<CountedQuota> quotas{{"p/", 0}};
+  const std::string sent =
+      EncodeCommand(CommandType::kPut, 7, {"c", 2}, "B", Caller{"u", 1}, quotas);
+  std::string payload = sent;
+  StampCommandRules(&payload, 12);
+  EXPECT_EQ(payload, sent);
+  StampCommandRules(&payload, 11);
+  EXPECT_EQ(payload, EncodeCommand(CommandType::kPut, 7, {"c", 2}, "B", Caller{"u", 1}));
 }
 
 TEST(Command, EndsLeasesWholeOnlyIfItsLeaderStampedThat) {

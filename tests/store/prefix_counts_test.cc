@@ -1,5 +1,5 @@
 // Compares the counts under quotas, and the growth that is foretold for a write, with a list of all keys.
-#include "store/mvcc/prefix_counts.h"
+#include "store/quotas/prefix_counts.h"
 
 #include <set>
 #include <string>
@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "store/mvcc/growth.h"
+#include "store/quotas/growth.h"
 #include "store/random_requests.h"
 #include "store/records/rules.h"
 #include "store/store_harness.h"

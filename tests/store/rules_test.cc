@@ -8,7 +8,7 @@
 
 #include "common/etcd_errors.h"
 #include "revisions.pb.h"
-#include "store/mvcc/prefix_counts.h"
+#include "store/quotas/prefix_counts.h"
 #include "store/rights_changes.h"
 #include "store/store_harness.h"
 

@@ -1,6 +1,7 @@
 #include "server/admission/quota_ledger.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "store/records/rules.h"
 
@@ -19,7 +20,7 @@ void QuotaLedger::FollowRules() {
   const std::shared_ptr<const store::Rules> rules = store_->rules();
   std::erase_if(states_, [&, news = &news_](const auto& entry) {
     if (rules->quotas.contains(entry.first)) return false;
-    news->push_back({QuotaName(entry.second->rule()) + " was removed"});
+    news->push_back({store::QuotaName(entry.second->rule()) + " was removed"});
     return true;
   });
   std::vector<std::string> prefixes;
@@ -29,7 +30,7 @@ void QuotaLedger::FollowRules() {
     if (!state) state = std::make_shared<QuotaState>();
     if (state->rule().SerializeAsString() == quota.SerializeAsString()) continue;
     state->SetRule(quota);
-    news_.push_back({QuotaName(quota) + " was set to " + QuotaLimitsText(quota) +
+    news_.push_back({store::QuotaName(quota) + " was set to " + QuotaLimitsText(quota) +
                      (quota.warn_only() ? "; it only warns" : "")});
   }
   prefixes_ = std::make_shared<const store::PrefixSet>(std::move(prefixes));
@@ -47,6 +48,17 @@ store::PrefixChanges QuotaLedger::NoGrowth() {
   return store::PrefixChanges(prefixes_);
 }
 
+bool QuotaLedger::AreCounted(const store::PrefixChanges& most) {
+  const MutexLock lock(&mutex_);
+  for (const auto& [prefix, sum] : std::views::zip(most.set().prefixes(), most.sums())) {
+    const auto found = states_.find(prefix);
+    if (sum == store::KeysAndBytes() || found == states_.end() || found->second->rule().warn_only())
+      continue;
+    if (!store_->prefix_counts()->Of(prefix).is_complete) return false;
+  }
+  return true;
+}
+
 QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth,
                                           const store::PrefixChanges& most, Holder holder,
                                           bool is_final, Time now) {
@@ -59,9 +71,9 @@ QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth,
     if (most.sums()[i] == store::KeysAndBytes()) continue;
     const auto found = states_.find(most.set().prefixes()[i]);
     if (found == states_.end()) continue;
-    const auto& [prefix, state] = *found;
+    const std::shared_ptr<QuotaState>& state = found->second;
     Observe(state.get(), now);
-    const store::KeysAndBytes room = state->RoomFor(growth.sums()[i], most.sums()[i]);
+    const store::KeysAndBytes room = growth.sums()[i];
     const QuotaVerdict verdict = state->Judge(room);
     if (verdict == QuotaVerdict::kRefuse) {
       if (is_final) refusals_->Note(Limit::kQuota, holder.client);
@@ -69,19 +81,29 @@ QuotaLedger::Decision QuotaLedger::Decide(const store::PrefixChanges& growth,
     }
     must_wait |= verdict == QuotaVerdict::kWait;
     claim.rooms.emplace_back(state, room);
-    if (room == most.sums()[i]) continue;
-    claim.bounds.push_back(
-        {prefix, static_cast<uint64_t>(room.keys), static_cast<uint64_t>(room.bytes)});
+    if (auto counted = state->ForReplicas()) claim.counted.push_back(*std::move(counted));
   }
   if (must_wait) return {.verdict = QuotaVerdict::kWait};
-  std::ranges::reverse(claim.bounds);
+  std::ranges::reverse(claim.counted);
   for (const auto& [state, room] : claim.rooms) state->Reserve(room);
   return {.claim = std::move(claim)};
 }
 
-void QuotaLedger::Release(const QuotaClaim& claim) {
+void QuotaLedger::Release(const QuotaClaim& claim, const Status& result, Holder holder, Time now) {
   const MutexLock lock(&mutex_);
   for (const auto& [state, room] : claim.rooms) state->Release(room);
+  if (result.reason() != Reason::kQuotaExceeded) return;
+  refusals_->Note(Limit::kQuota, holder.client);
+  // It counts for the innermost quota that has no room for it now. A transaction that has taken
+  // another branch may seem to fit all, and then counts for the outermost.
+  const QuotaClaim::Room* blamed = nullptr;
+  for (const QuotaClaim::Room& each : claim.rooms) {
+    if (each.first->rule().warn_only()) continue;
+    blamed = &each;
+    Observe(each.first.get(), now);
+    if (each.first->Judge(each.second) == QuotaVerdict::kRefuse) break;
+  }
+  if (blamed != nullptr) (void)blamed->first->Refuse(blamed->second);
 }
 
 std::vector<QuotaLedger::News> QuotaLedger::Step(Time now) {

@@ -20,9 +20,10 @@ namespace raftkv::server {
 
 // Says how much room an admitted write holds under which quotas.
 struct QuotaClaim {
-  std::vector<std::pair<std::shared_ptr<QuotaState>, store::KeysAndBytes>> rooms;
-  // Those of the rooms that the write could outgrow, if other writes change what it finds.
-  std::vector<store::GrowthBound> bounds;
+  using Room = std::pair<std::shared_ptr<QuotaState>, store::KeysAndBytes>;
+  std::vector<Room> rooms;  // the innermost prefix first
+  // Those of the quotas that the replicas can judge the write by.
+  std::vector<store::CountedQuota> counted;
 };
 
 // Thread-safe. It has no clock, and never waits for the disk.
@@ -45,14 +46,16 @@ class QuotaLedger {
 
   // Returns what collects a write's growth under the present quotas.
   store::PrefixChanges NoGrowth();
+  // Returns whether the counts are complete of all quotas that refuse growth, and that `most` touches.
+  bool AreCounted(const store::PrefixChanges& most);
   // Judges a write that adds `growth` now, and `most` in any state. Only a refusal that `is_final` is
   // counted, and can make a prefix count as full.
   Decision Decide(const store::PrefixChanges& growth, const store::PrefixChanges& most,
                   Holder holder, bool is_final, Time now);
   // Returns the error for a write that can't wait any longer for a verdict.
   Status GiveUp(Holder holder) const { return refusals_->Refuse(Limit::kQuota, holder.client); }
-  // Call this when the write has its result.
-  void Release(const QuotaClaim& claim);
+  // Call this when the write has its `result`. That may be a refusal by the replicas, which is counted.
+  void Release(const QuotaClaim& claim, const Status& result, Holder holder, Time now);
 
   // Looks at all quotas, and returns what has happened to them since the last call.
   std::vector<News> Step(Time now);

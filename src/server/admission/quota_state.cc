@@ -4,13 +4,7 @@
 
 #include <cmath>
 
-#include "common/errors/wire_texts.h"
-
 namespace raftkv::server {
-
-std::string QuotaName(const raftkvpb::Quota& quota) {
-  return fmt::format("the quota on prefix \"{}\"", store::Printable(quota.prefix()));
-}
 
 std::string QuotaLimitsText(const raftkvpb::Quota& quota) {
   const std::string keys = quota.has_max_keys() ? fmt::format("{} keys", quota.max_keys()) : "";
@@ -18,23 +12,20 @@ std::string QuotaLimitsText(const raftkvpb::Quota& quota) {
   return fmt::format("{}{}{} bytes", keys, keys.empty() ? "" : " and ", quota.max_bytes());
 }
 
-void QuotaState::Limit::Set(bool exists, uint64_t value) {
-  constexpr uint64_t kHighest = uint64_t{1} << 62;  // sums with it can't overflow
-  std::optional<int64_t> next;
-  if (exists) next = static_cast<int64_t>(std::min(value, kHighest));
-  if (next != most) *this = {.most = next};
+void QuotaState::Limit::Set(const store::QuotaLimit& next) {
+  if (next != rule) *this = {.rule = next};
 }
 
 void QuotaState::Limit::Observe(int64_t use) {
-  is_full = most && (use >= *most || (is_full && use > full_above()));
+  is_full = !rule.Takes(use, 1) || (is_full && rule.IsWithinMargin(use));
 }
 
 void QuotaState::SetRule(const raftkvpb::Quota& quota) {
   // The use may have grown far beyond the limit while the quota was higher, or only warned.
   if (quota.SerializeAsString() != rule_.SerializeAsString()) lowest_bytes_.reset();
   rule_ = quota;
-  keys_.Set(quota.has_max_keys(), quota.max_keys());
-  bytes_.Set(quota.has_max_bytes(), quota.max_bytes());
+  keys_.Set(store::QuotaLimit::OnKeys(quota));
+  bytes_.Set(store::QuotaLimit::OnBytes(quota));
 }
 
 void QuotaState::Observe(const store::PrefixCounts::Count& count, Time now) {
@@ -54,10 +45,7 @@ void QuotaState::Observe(const store::PrefixCounts::Count& count, Time now) {
 }
 
 bool QuotaState::Fits(store::KeysAndBytes use, store::KeysAndBytes growth) const {
-  if (!keys_.Takes(use.keys, growth.keys)) return false;
-  if (bytes_.Takes(use.bytes, growth.bytes)) return true;
-  return growth.keys <= 0 && growth.bytes <= kSmallGrowthBytes &&
-         use.bytes + growth.bytes <= bytes_.EndOfMargin(lowest_bytes_.value_or(count_.use.bytes));
+  return store::FitsQuota(rule_, use, growth, lowest_bytes_.value_or(count_.use.bytes));
 }
 
 QuotaVerdict QuotaState::Judge(store::KeysAndBytes growth) const {
@@ -67,31 +55,18 @@ QuotaVerdict QuotaState::Judge(store::KeysAndBytes growth) const {
   return Fits(count_.use + in_progress_, growth) ? QuotaVerdict::kAdmit : QuotaVerdict::kWait;
 }
 
-store::KeysAndBytes QuotaState::RoomFor(store::KeysAndBytes growth,
-                                        store::KeysAndBytes most) const {
-  const store::KeysAndBytes least = OnlyGrowth(growth);
-  for (const store::KeysAndBytes room :
-       {most, {least.keys, most.bytes}, {most.keys, least.bytes}}) {
-    if (Judge(room) == QuotaVerdict::kAdmit) return room;
-  }
-  return least;
+std::optional<store::CountedQuota> QuotaState::ForReplicas() const {
+  if (rule_.warn_only() || !count_.is_complete) return std::nullopt;
+  return store::CountedQuota{rule_.prefix(), lowest_bytes_.value_or(count_.use.bytes)};
 }
 
-// The use is not told, because the client may have no right to read the prefix.
 Status QuotaState::Refuse(store::KeysAndBytes growth) {
   ++refused_;
-  const bool is_for_keys = !keys_.Takes(count_.use.keys, growth.keys);
+  const bool is_for_keys = !keys_.rule.Takes(count_.use.keys, growth.keys);
   Limit& limit = is_for_keys ? keys_ : bytes_;
-  const int64_t use = is_for_keys ? count_.use.keys : count_.use.bytes;
   // One large write does not make a prefix full that has room for many small ones.
-  if (use > limit.full_above()) limit.is_full = true;
-  const std::string figures =
-      fmt::format("its limit on {} is {}", is_for_keys ? "keys" : "bytes", limit.most.value_or(0));
-  return {Code::kResourceExhausted,
-          fmt::format("{}: {} {} ({}); delete keys there, or raise it with 'raftkvctl quota set'",
-                      TextOfReason(Reason::kQuotaExceeded), QuotaName(rule_),
-                      limit.is_full ? "is full" : "has no room for this write", figures),
-          Reason::kQuotaExceeded};
+  limit.is_full = limit.rule.IsWithinMargin(is_for_keys ? count_.use.keys : count_.use.bytes);
+  return store::ErrQuotaExceeded(rule_, count_.use, growth);
 }
 
 std::optional<std::string> QuotaState::TakeNews() {
@@ -102,7 +77,7 @@ std::optional<std::string> QuotaState::TakeNews() {
   }
   was_told_full_ = is_full();
   const char* const effect = rule_.warn_only() ? "; it only warns" : "; growth is refused";
-  return fmt::format("{} {}, with {} keys and {} bytes{}", QuotaName(rule_),
+  return fmt::format("{} {}, with {} keys and {} bytes{}", store::QuotaName(rule_),
                      is_full() ? "is full" : "has room again", count_.use.keys, count_.use.bytes,
                      is_full() ? effect : "");
 }
@@ -115,7 +90,8 @@ raftkvpb::QuotaUse QuotaState::Report() const {
   report.set_keys(static_cast<uint64_t>(count_.use.keys));
   report.set_bytes(static_cast<uint64_t>(count_.use.bytes));
   const auto is_near = [](const Limit& limit, int64_t use) {
-    return limit.most && use >= *limit.most - *limit.most / 10;
+    const std::optional<int64_t> most = limit.rule.most();
+    return most && use >= *most - *most / 10;
   };
   report.set_state(is_near(keys_, count_.use.keys) || is_near(bytes_, count_.use.bytes)
                        ? raftkvpb::QuotaUse::NEARLY_FULL
@@ -134,10 +110,11 @@ void QuotaState::AddForecast(raftkvpb::QuotaUse* report) const {
   report->set_keys_per_second(static_cast<double>(change.keys) / seconds);
   report->set_bytes_per_second(static_cast<double>(change.bytes) / seconds);
   const auto foretell = [&](const Limit& limit, int64_t use, double rate) {
-    if (is_full() || !limit.most || rate <= 0) return;
+    const std::optional<int64_t> most = limit.rule.most();
+    if (is_full() || !most || rate <= 0) return;
     constexpr double kLongest = 1e12;
     const auto left = static_cast<uint64_t>(
-        std::min(std::ceil(static_cast<double>(*limit.most - use) / rate), kLongest));
+        std::min(std::ceil(static_cast<double>(*most - use) / rate), kLongest));
     if (!report->has_full_in_seconds() || left < report->full_in_seconds())
       report->set_full_in_seconds(left);
   };

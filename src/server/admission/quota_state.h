@@ -10,7 +10,9 @@
 
 #include "common/status.h"
 #include "rules.pb.h"
-#include "store/mvcc/prefix_counts.h"
+#include "store/quotas/prefix_counts.h"
+#include "store/quotas/quota_limits.h"
+#include "store/records/command.h"
 
 namespace raftkv::server {
 
@@ -22,17 +24,12 @@ enum class QuotaVerdict : uint8_t {
 
 // Holds what one member knows about one quota. Not thread-safe.
 //
-// A write is admitted if it fits. Clients often must write before they can delete, as Kubernetes does to
-// mark an object as deleted. So existing keys may still grow a little beyond the limit, by a margin.
-//
 // A limit is reported as *full* once the use has reached it, or has come so near that a write was
 // refused. It stays so until the use has fallen by a margin, so that the report does not flap.
 class QuotaState {
  public:
   using Time = std::chrono::steady_clock::time_point;
 
-  static constexpr int64_t kMarginsPerLimit = 20;
-  static constexpr int64_t kSmallGrowthBytes = 4096;
   // Writes wait so long for a count. After that, they are judged by the part that is counted.
   static constexpr std::chrono::seconds kCountPatience{1};
   static constexpr std::chrono::seconds kRateSpanMin{10};
@@ -44,9 +41,8 @@ class QuotaState {
   void Observe(const store::PrefixCounts::Count& count, Time now);
 
   QuotaVerdict Judge(store::KeysAndBytes growth) const;
-  // Returns the room to ask for, for a write that adds `growth` now, and `most` in any state. It is as
-  // near to `most` as fits at once, because the write fails if it needs more when it is applied.
-  store::KeysAndBytes RoomFor(store::KeysAndBytes growth, store::KeysAndBytes most) const;
+  // Returns what lets the replicas judge a write, or nothing while they can't or need not.
+  std::optional<store::CountedQuota> ForReplicas() const;
   // Counts a write that is proposed, until it is released. It frees no room before it is applied.
   void Reserve(store::KeysAndBytes growth) { in_progress_ += OnlyGrowth(growth); }
   void Release(store::KeysAndBytes growth) { in_progress_ += -OnlyGrowth(growth); }
@@ -62,19 +58,11 @@ class QuotaState {
 
  private:
   struct Limit {
-    std::optional<int64_t> most;
+    store::QuotaLimit rule;
     bool is_full = false;
 
-    int64_t margin() const { return most.value_or(0) / kMarginsPerLimit; }
-    int64_t EndOfMargin(int64_t lowest_use) const {
-      return std::max(most.value_or(0), lowest_use) + margin();
-    }
-    int64_t full_above() const { return most.value_or(0) - std::max<int64_t>(margin(), 1); }
-    void Set(bool exists, uint64_t value);
+    void Set(const store::QuotaLimit& next);
     void Observe(int64_t use);
-    bool Takes(int64_t use, int64_t growth) const {
-      return growth <= 0 || !most || use + growth <= *most;
-    }
   };
   struct Sample {
     Time time;
@@ -102,8 +90,6 @@ class QuotaState {
   std::optional<Time> told_full_at_;
 };
 
-// Returns a text such as: the quota on prefix "/events/"
-std::string QuotaName(const raftkvpb::Quota& quota);
 // Returns a text such as "1000 keys and 5000 bytes".
 std::string QuotaLimitsText(const raftkvpb::Quota& quota);
 

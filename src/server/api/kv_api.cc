@@ -7,7 +7,7 @@
 
 #include "common/etcd_errors.h"
 #include "store/mvcc/delete_count.h"
-#include "store/mvcc/growth.h"
+#include "store/quotas/growth.h"
 #include "store/validate.h"
 
 namespace raftkv::server {

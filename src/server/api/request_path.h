@@ -71,11 +71,10 @@ class RequestPath {
   bool lacks_space() const { return store_->raised_alarms().no_space; }
 
   // Proposes a command for a client and answers with what applying it returned. Learners refuse.
-  // The connection's next write goes on now. With `bounds` it waits until the call is finished,
-  // because the caller may have to submit this write again.
+  // The connection's next write goes on now.
   template <typename Result, typename Request>
   void Submit(store::CommandType type, const Request& request, const RequestContext& context,
-              Done<Result> done, std::span<const store::GrowthBound> bounds = {});
+              Done<Result> done, std::span<const store::CountedQuota> quotas = {});
 
   // Says how to carry out a read.
   template <typename Result>
@@ -179,13 +178,13 @@ void RequestPath::Admit(const Admission::Growth& growth, Request&& request,
 template <typename Result, typename Request>
 void RequestPath::Submit(store::CommandType type, const Request& request,
                          const RequestContext& context, Done<Result> done,
-                         std::span<const store::GrowthBound> bounds) {
+                         std::span<const store::CountedQuota> quotas) {
   if (Status status = CheckVoting(); !status.ok()) return done(std::move(status), {});
   if (request.ByteSizeLong() > options_.request_bytes_max) return done(ErrRequestTooLarge(), {});
   // The body is the end of a command, so it can be written in place. That saves a copy of the
   // value.
   std::string command = store::EncodeCommand(type, NextRequestId(), context.session, "",
-                                             ToLog(context.caller), bounds);
+                                             ToLog(context.caller), quotas);
   (void)request.AppendToString(&command);
   if (Status status = CheckApplicable(type, command); !status.ok())
     return done(std::move(status), {});
@@ -224,7 +223,7 @@ void RequestPath::Submit(store::CommandType type, const Request& request,
   const Claim claim =
       context.queue_step == QueueStep::kLeave ? Claim{Claim::kOwn} : Claim::ForWrite(type, holder);
   // The call may be finished, and its context gone, before Write returns.
-  const std::shared_ptr<WritePlace> place = bounds.empty() ? context.write_place : nullptr;
+  const std::shared_ptr<WritePlace> place = context.write_place;
   raft_->Write(std::move(command), std::move(respond), claim, /*only_in=*/{},
                /*ends_at_commit=*/false, context.client_left);
   if (place != nullptr) place->LetNextGo();

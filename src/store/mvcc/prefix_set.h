@@ -73,6 +73,13 @@ class PrefixChanges {
     set_->ForEachOf(key, [&](size_t i) { changes_[i] += change; });
   }
 
+  // Returns a collector for the same prefixes, without any change.
+  PrefixChanges Blank() const { return PrefixChanges(set_); }
+  // `prefix` must be in the set.
+  KeysAndBytes Of(std::string_view prefix) const {
+    const std::vector<std::string>& all = set_->prefixes();
+    return changes_.at(static_cast<size_t>(std::ranges::lower_bound(all, prefix) - all.begin()));
+  }
   const PrefixSet& set() const { return *set_; }
   // Returns the sums, in the order of the prefixes.
   const std::vector<KeysAndBytes>& sums() const { return changes_; }

@@ -18,7 +18,7 @@ constexpr size_t kFlagsOffset = 18;
 constexpr uint8_t kSessionFlag = 1;
 constexpr uint8_t kCallerFlag = 2;
 constexpr uint8_t kWholeLeasesFlag = 4;
-constexpr uint8_t kBoundsFlag = 8;
+constexpr uint8_t kQuotasFlag = 8;
 
 Status BadCommand(const std::string& what) { return {Code::kCorruption, "command: " + what}; }
 
@@ -31,22 +31,21 @@ uint8_t FlagsOfType(CommandType type) {
   using enum CommandType;
   uint8_t flags = kSessionFlag | kCallerFlag;
   if (type == kLeaseRevoke || type == kLeaseExpire) flags |= kWholeLeasesFlag;
-  if (type == kPut || type == kTxn) flags |= kBoundsFlag;
+  if (type == kPut || type == kTxn) flags |= kQuotasFlag;
   return flags;
 }
 
-bool ConsumeBounds(std::string_view* in, std::vector<GrowthBound>* bounds) {
+bool ConsumeQuotas(std::string_view* in, std::vector<CountedQuota>* quotas) {
   uint64_t count = 0;
   if (!ConsumeVarint(in, &count) || count == 0) return false;
-  while (bounds->size() < count) {
+  while (quotas->size() < count) {
     std::string_view prefix;
-    GrowthBound bound;
-    if (!ConsumeLengthPrefixed(in, &prefix) || !ConsumeVarint(in, &bound.keys) ||
-        !ConsumeVarint(in, &bound.bytes) || (!bounds->empty() && prefix <= bounds->back().prefix)) {
+    uint64_t lowest_bytes = 0;
+    if (!ConsumeLengthPrefixed(in, &prefix) || !ConsumeVarint(in, &lowest_bytes) ||
+        (!quotas->empty() && prefix <= quotas->back().prefix)) {
       return false;
     }
-    bound.prefix = prefix;
-    bounds->push_back(std::move(bound));
+    quotas->push_back({std::string(prefix), static_cast<int64_t>(lowest_bytes)});
   }
   return true;
 }
@@ -105,7 +104,7 @@ Status ValidateSession(const SessionRef& session) {
 
 std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRef& session,
                           std::string_view body, const std::optional<Caller>& caller,
-                          std::span<const GrowthBound> bounds) {
+                          std::span<const CountedQuota> quotas) {
   RAFTKV_CHECK(ValidateSession(session).ok(), "the edge must refuse a bad session");
   std::string out;
   out.reserve(kCommandHeaderBytes + session.client.size() + 12 + body.size());
@@ -114,7 +113,7 @@ std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRe
   AppendLittleEndian64(&out, request_id);
   AppendLittleEndian64(&out, 0);  // the leader stamps the time
   out.push_back(static_cast<char>((session.present() ? kSessionFlag : 0) |
-                                  (caller ? kCallerFlag : 0) | (bounds.empty() ? 0 : kBoundsFlag)));
+                                  (caller ? kCallerFlag : 0) | (quotas.empty() ? 0 : kQuotasFlag)));
   if (session.present()) {
     AppendLengthPrefixed(&out, session.client);
     AppendVarint(&out, session.sequence);
@@ -123,11 +122,10 @@ std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRe
     AppendLengthPrefixed(&out, caller->user);
     AppendVarint(&out, caller->credential);
   }
-  if (!bounds.empty()) AppendVarint(&out, bounds.size());
-  for (const GrowthBound& bound : bounds) {
-    AppendLengthPrefixed(&out, bound.prefix);
-    AppendVarint(&out, bound.keys);
-    AppendVarint(&out, bound.bytes);
+  if (!quotas.empty()) AppendVarint(&out, quotas.size());
+  for (const CountedQuota& quota : quotas) {
+    AppendLengthPrefixed(&out, quota.prefix);
+    AppendVarint(&out, static_cast<uint64_t>(quota.lowest_bytes));
   }
   out.append(body);
   return out;
@@ -135,19 +133,15 @@ std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRe
 
 std::string EncodeCommand(const Command& command) {
   std::string out = EncodeCommand(command.type, command.request_id, command.session, command.body,
-                                  command.caller, command.bounds);
+                                  command.caller, command.quotas);
   StampCommandTime(&out, command.time_ms);
   if (command.ends_leases_whole) StampCommandRules(&out, kFeatureLevelOfWholeLeases);
   return out;
 }
 
 uint32_t FeatureLevelOf(std::string_view payload) {
-  if (payload.size() < 2) return kFeatureLevel + 1;
-  const auto type = static_cast<uint8_t>(payload[1]);
-  if (!IsKnownType(type)) return kFeatureLevel + 1;
-  const auto flags =
-      static_cast<uint8_t>(payload.size() > kFlagsOffset ? payload[kFlagsOffset] : 0);
-  return (flags & kBoundsFlag) != 0 ? kFeatureLevelOfBounds : kOldestFeatureLevel;
+  const bool is_known = payload.size() >= 2 && IsKnownType(static_cast<uint8_t>(payload[1]));
+  return is_known ? kOldestFeatureLevel : kFeatureLevel + 1;
 }
 
 StatusOr<Command> DecodeCommand(std::string_view payload) {
@@ -186,8 +180,8 @@ StatusOr<Command> DecodeCommand(std::string_view payload) {
     command.caller->user = user;
   }
   command.ends_leases_whole = (flags & kWholeLeasesFlag) != 0;
-  if ((flags & kBoundsFlag) != 0 && !ConsumeBounds(&in, &command.bounds)) {
-    return BadCommand("its bounds are malformed");
+  if ((flags & kQuotasFlag) != 0 && !ConsumeQuotas(&in, &command.quotas)) {
+    return BadCommand("its quotas are malformed");
   }
   command.body = in;
   return command;
@@ -219,6 +213,12 @@ void StampCommandTime(std::string* payload, uint64_t time_ms) {
 
 void StampCommandRules(std::string* payload, uint32_t feature_level) {
   RAFTKV_CHECK(payload->size() >= kCommandHeaderBytes, "not an encoded command");
+  // The sender has seen the level rise before this member did.
+  if (feature_level < kFeatureLevelOfExactQuotas && ((*payload)[kFlagsOffset] & kQuotasFlag) != 0) {
+    Command command = DecodeCommand(*payload).value();
+    command.quotas.clear();
+    *payload = EncodeCommand(command);
+  }
   const uint8_t rules = FlagsOfType(static_cast<CommandType>((*payload)[1])) & kWholeLeasesFlag;
   char& flags = (*payload)[kFlagsOffset];
   flags = static_cast<char>(feature_level >= kFeatureLevelOfWholeLeases ? flags | rules

@@ -6,10 +6,10 @@
 //   2   u64  request id: the node that took the request finds its waiting client by it
 //   10  u64  time in ms, stamped by the leader that proposed it (cluster_clock.h)
 //   18  u8   flags: bit 0, a session follows; bit 1, then a user follows; bit 2, leases end whole;
-//            bit 3, then bounds follow
+//            bit 3, then quotas follow
 //   [varint length, client id bytes, varint sequence]
 //   [varint length, user name bytes, varint credential]
-//   [varint number of bounds; for each: varint length, prefix bytes, varint keys, varint bytes]
+//   [varint number of quotas; for each: varint length, prefix bytes, varint lowest bytes]
 //   ...      the request: protobuf (etcdserverpb.*), for kMemberAttributes etcdserverpb.Member,
 //            for kAlarm etcdserverpb.AlarmRequest, for kSessionLimits two varints
 //            (session_limits.h), for kLeaseExpire and kLeaseCheckpoint the lists of lease.h, for
@@ -57,10 +57,10 @@ std::string_view CommandTypeName(CommandType type);
 // you add a command type or a flag. Members publish their level, and the leader refuses commands
 // that some member could not apply, because such a command would end that member.
 //  11  version 0.5.0, which is the oldest that can be a member (datadir/old_members.h).
-//  12  Command::ends_leases_whole and Command::bounds.
+//  12  Command::ends_leases_whole and Command::quotas.
 inline constexpr uint32_t kOldestFeatureLevel = 11;
 inline constexpr uint32_t kFeatureLevelOfWholeLeases = 12;
-inline constexpr uint32_t kFeatureLevelOfBounds = 12;
+inline constexpr uint32_t kFeatureLevelOfExactQuotas = 12;
 inline constexpr uint32_t kFeatureLevel = 12;
 
 // Returns the lowest feature level at which a leader may stamp and propose this encoded command. It is
@@ -91,14 +91,13 @@ struct Caller {
   bool operator==(const Caller&) const = default;
 };
 
-// Says how much a put or transaction may add under a prefix: the room that a quota has granted it.
-// Other writes can change what it adds until it is applied, so every replica checks it then.
-struct GrowthBound {
+// Names a quota that a put or transaction must fit when it is applied. A member names a quota only once
+// it has counted the keys under it, because a replica can't apply the write without that count.
+struct CountedQuota {
   std::string prefix;
-  uint64_t keys = 0;
-  uint64_t bytes = 0;
+  int64_t lowest_bytes = 0;  // see FitsQuota
 
-  bool operator==(const GrowthBound&) const = default;
+  bool operator==(const CountedQuota&) const = default;
 };
 
 struct Command {
@@ -110,7 +109,7 @@ struct Command {
   std::string_view body;  // points into the payload
   // Of a revocation or an expiry: it deletes all keys of its leases, however many there are.
   bool ends_leases_whole = false;
-  std::vector<GrowthBound> bounds = {};  // ascending by prefix
+  std::vector<CountedQuota> quotas = {};  // ascending by prefix
 };
 
 // Returns kInvalidArgument when the client id is too long or the sequence is 0. Call this before a
@@ -120,7 +119,7 @@ Status ValidateSession(const SessionRef& session);
 // Encodes a command. `session` must be valid.
 std::string EncodeCommand(CommandType type, uint64_t request_id, const SessionRef& session,
                           std::string_view body, const std::optional<Caller>& caller = {},
-                          std::span<const GrowthBound> bounds = {});
+                          std::span<const CountedQuota> quotas = {});
 // Encodes a command again that was decoded, with what its leader had stamped.
 std::string EncodeCommand(const Command& command);
 

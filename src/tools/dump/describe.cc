@@ -393,9 +393,9 @@ StatusOr<Json> DescribeCommand(std::string_view payload, const DescribeOptions& 
     json["sequence"] = command.session.sequence;
   }
   if (command.caller) json["caller"] = EscapeText(command.caller->user);
-  for (const store::GrowthBound& bound : command.bounds) {
-    json["bounds"].push_back(
-        {{"prefix", ToBase64(bound.prefix)}, {"keys", bound.keys}, {"bytes", bound.bytes}});
+  for (const store::CountedQuota& quota : command.quotas) {
+    json["quotas"].push_back(
+        {{"prefix", ToBase64(quota.prefix)}, {"lowest_bytes", quota.lowest_bytes}});
   }
   return json;
 }

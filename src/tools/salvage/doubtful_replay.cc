@@ -16,6 +16,7 @@
 #include "store/records/session.h"
 
 #include "common/errors/reason.h"
+#include "common/usage/prefix_end.h"
 #include "store/files/rocksdb_status.h"
 #include "store/tables/bounded_iterator.h"
 #include "tools/dump/read/log_write.h"
@@ -135,7 +136,7 @@ class DoubtfulReplay {
     next_ = entry.index + 1;
     ++result_.entries;
     const bool needs_care = plan_.is_etcd || doubts_.has_keys() || doubts_.has_unsure_keys() ||
-                            doubts_.lacks_leases || doubts_.lacks_rights ||
+                            doubts_.lacks_leases || doubts_.lacks_rights || doubts_.lacks_rules ||
                             !doubts_.sessions.empty() ||
                             store::HasCommandType(entry.bytes(), CommandType::kLeaseExpire);
     if (entry.kind == EntryKind::kCommand && needs_care) {
@@ -173,7 +174,7 @@ class DoubtfulReplay {
     RAFTKV_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(entry.bytes()));
     Step step(command);
     RAFTKV_RETURN_IF_ERROR(CheckKeys(&step));
-    RAFTKV_RETURN_IF_ERROR(CheckBounds(&step));
+    RAFTKV_RETURN_IF_ERROR(CheckQuotas(&step));
     RAFTKV_RETURN_IF_ERROR(CheckSession(&step));
     RAFTKV_RETURN_IF_ERROR(CheckLeasesOfPuts(&step));
     RAFTKV_RETURN_IF_ERROR(CheckEndOfLeases(&step));
@@ -183,7 +184,7 @@ class DoubtfulReplay {
     if (step.is_skipped) entry.kind = EntryKind::kNoop;
     if (!step.body.empty()) step.command.body = step.body;
     if (!step.body.empty() || step.command.caller != command.caller ||
-        step.command.bounds != command.bounds) {
+        step.command.quotas != command.quotas) {
       entry.payload = std::make_shared<const std::string>(store::EncodeCommand(step.command));
     }
     // The checks above read users and alarms without a flush.
@@ -328,22 +329,18 @@ class DoubtfulReplay {
     return Status::Ok();
   }
 
-  // What a write adds depends on the keys that it finds. Nearly every write stays within its bounds,
-  // so one whose keys are in doubt is applied without them.
-  Status CheckBounds(Step* step) {
-    if (step->command.bounds.empty()) return Status::Ok();
-    bool is_unknown = !step->depends_on.empty();
-    for (const auto* put : step->write.puts) {
-      RAFTKV_ASSIGN_OR_RETURN(const Unknown unknown, UnknownOfKey(put->key()));
-      is_unknown |= unknown.all || unknown.value;
-    }
-    for (const auto* request : step->write.deletes) {
+  // Whether a write fitted depends on all keys under its quotas. Nearly every write in the log did, so
+  // it is applied without its quotas if they or these keys are in doubt.
+  Status CheckQuotas(Step* step) {
+    if (step->command.quotas.empty()) return Status::Ok();
+    bool is_unknown = !step->depends_on.empty() || doubts_.lacks_rules;
+    for (const store::CountedQuota& quota : step->command.quotas) {
       RAFTKV_ASSIGN_OR_RETURN(const Unknown unknown,
-                              UnknownOf(request->key(), request->range_end()));
+                              UnknownOf(quota.prefix, PrefixEnd(quota.prefix)));
       is_unknown |= unknown.all || unknown.value;
     }
     if (!is_unknown) return Status::Ok();
-    step->command.bounds.clear();
+    step->command.quotas.clear();
     step->MayFailBy(step->depends_on.empty() ? "whether it fitted a quota" : step->depends_on);
     return Status::Ok();
   }

@@ -73,6 +73,7 @@ class Doubts {
   // These say where records may be missing or out of date.
   KeySpans sessions;
   bool lacks_leases = false;
+  bool lacks_rules = false;
   bool lacks_rights = false;
   // Authentication is off for now, but has to be on in the end.
   bool may_need_logins = false;

@@ -133,6 +133,7 @@ class RecordMerge {
   // Nothing counts the rules, so a gap may hide all of them, or none.
   Status NoteHiddenRules() {
     if (base_.is_etcd || !base_.HasGapIn(store::kRuleKind)) return Status::Ok();
+    draft_->doubts.lacks_rules = true;
     const Cursor cursor = sources_.front()->Read(KeySpan::OfKind(store::kRuleKind));
     RAFTKV_ASSIGN_OR_RETURN(const FoundRecord* const first, cursor->Next());
     if (first != nullptr) return Status::Ok();  // CopyKind reports the loss

@@ -66,7 +66,6 @@ def test_a_full_prefix_refuses_growth_and_nothing_else(cluster):
     set_quota(follower, "/full/", "--keys=3")
     for key in (b"/full/1", b"/full/2"):
         follower.client.put(key, b"v")
-    cluster.wait_converged()  # A member judges by the writes that it has applied.
     for node in cluster.nodes:
         assert 'prefix "/full/" is full' in refusal(node.client.put, b"/full/3", b"v")
     assert "raftkvctl quota set" in raftkvctl([follower], "put", "/full/3", "v", code=1)
@@ -160,7 +159,7 @@ def test_a_member_that_is_behind_refuses_nothing_that_fits(cluster):
 
 
 @pytest.mark.parametrize("members", [1, 3])
-def test_a_flood_overshoots_by_at_most_the_other_members_writes_in_progress(cluster, members):
+def test_a_flood_stops_at_the_limit(cluster, members):
     writers_per_member, most = 16, 300
     prefix, numbers = f"/flood{members}/", itertools.count()
     set_quota(cluster.leader(), prefix, f"--keys={most}")
@@ -174,9 +173,19 @@ def test_a_flood_overshoots_by_at_most_the_other_members_writes_in_progress(clus
     with concurrent.futures.ThreadPoolExecutor(len(clients)) as pool:
         list(pool.map(write_until_refused, clients))
     keys = cluster.leader().client.prefix(prefix.encode(), count_only=True).count
-    print(f"{len(clients)} writers on {members} members overshot by {keys - most} keys")
-    assert most <= keys <= most + (members - 1) * writers_per_member
+    assert keys == most
     assert [quotas(node)[prefix]["keys"] for node in cluster.nodes] == [keys] * 3
+    assert sum(quotas(node)[prefix]["refused"] for node in cluster.nodes) == len(clients)
+
+
+def test_large_transactions_through_three_members_take_the_room_once(cluster, prefix):
+    stubs = [rpc.KVStub(node.client.channel) for node in cluster.nodes]
+    for round_prefix in (b"%s%d/" % (prefix, number) for number in range(5)):
+        set_quota(cluster.leader(), round_prefix.decode(), "--keys=1500")
+        calls = [stub.Txn.future(rpc.TxnRequest(success=many_puts(b"%s%d/" % (round_prefix, number))))
+                 for number, stub in enumerate(stubs)]
+        assert sorted(call.code().name for call in calls) == ["OK", "RESOURCE_EXHAUSTED", "RESOURCE_EXHAUSTED"]
+        assert cluster.leader().client.prefix(round_prefix, count_only=True).count == 1280
 
 
 def test_transactions_that_all_delete_the_same_key_dont_grow_a_full_prefix(make_cluster):
@@ -259,6 +268,29 @@ def test_transactions_that_change_each_others_branch_stop_at_the_limit(make_clus
                                            failure=[op_put(b"/%s/%d" % (flag, n), b"v")])) for n in range(100)]
         assert {call.code() for call in calls} == {grpc.StatusCode.OK, grpc.StatusCode.RESOURCE_EXHAUSTED}
         assert node.client.prefix(b"/%s/" % flag, count_only=True).count == 10
+
+
+def test_a_member_that_cant_count_for_damage_stops_and_heals(make_cluster):
+    cluster = make_cluster(3, **STEADY).start()
+    leader, node = cluster.leader(), cluster.follower()
+    set_quota(leader, "/hurt/", "--keys=3841")
+    for number in range(3):
+        leader.client.txn(success=many_puts(b"/hurt/%d/" % number))
+    cluster.wait_converged()
+    node.client.invoke("Maintenance/Defragment", 60)
+    node.stop()
+    of_state = [path for path in node.db_dir.glob("*.sst") if b"raft_log" not in path.read_bytes()]
+    table = max(of_state, key=lambda path: path.stat().st_size)
+    contents = bytearray(table.read_bytes())
+    contents[len(contents) // 5] ^= 0xff
+    table.write_bytes(contents)
+
+    node.start().wait_ready()
+    leader.client.put(b"/hurt/last", b"v")
+    assert node.process.wait(30) != 0 and "raftkvctl member heal" in node.log_text()
+    node.start(heal="true")
+    wait_until(lambda: list(node.data_dir.glob("set-aside.*")) and node.ready(), "the member has healed", 60)
+    assert quotas(node)["/hurt/"]["keys"] == 3841
 
 
 def test_nested_binary_and_warning_quotas(make_cluster):

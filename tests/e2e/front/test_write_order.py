@@ -193,7 +193,8 @@ def test_writes_behind_one_that_times_out_fail_with_it(make_cluster, protocol, o
         other.kill()
     with Pipeline(node) as pipeline:
         pipeline.socket.settimeout(60)
-        sent = [pipeline.put(protocol, b"q/k", value) for value in numbers(20)]
+        # Before a member refuses a new key, it must hear from a quorum that the quota is still full.
+        sent = [pipeline.put(protocol, b"q/new", value) for value in numbers(20)]
         read = pipeline.grpc("Txn", rpc.TxnRequest(success=[op_range(b"q/k", serializable=True)]))
         first, *others = map(pipeline.reply, sent)
         assert b"first" in pipeline.reply(read).body

@@ -49,25 +49,22 @@ TEST_F(QuotaStateTest, TakesWhatFitsAndCountsAsFullWithinAMargin) {
   EXPECT_FALSE(state_.is_full());
 }
 
-TEST_F(QuotaStateTest, AWriteGetsRoomForItsWorstCaseUnderEachLimitThatHasIt) {
-  using store::KeysAndBytes;
-  SetLimits(100, 100'000);
-  Use(90, 0);
-  EXPECT_EQ(state_.RoomFor({1, 50}, {10, 9000}), (KeysAndBytes{10, 9000}));
-  EXPECT_EQ(state_.RoomFor({1, 50}, {11, 9000}), (KeysAndBytes{1, 9000}));
-  EXPECT_EQ(state_.RoomFor({1, 50}, {10, 100'001}), (KeysAndBytes{10, 50}));
-  EXPECT_EQ(state_.RoomFor({1, 50}, {11, 100'001}), (KeysAndBytes{1, 50}));
-  state_.Reserve({1, 0});
-  EXPECT_EQ(state_.RoomFor({1, 50}, {10, 9000}), (KeysAndBytes{1, 9000}));
-}
-
-TEST_F(QuotaStateTest, WritesThatCountOnTheirDeletesGetNoRoomAndDontWait) {
+TEST_F(QuotaStateTest, WritesThatCountOnTheirDeletesDontWait) {
   SetLimits(100, 1000);
   Use(100, 1000);
   state_.Reserve({0, 50});
-  const store::KeysAndBytes room = state_.RoomFor({-3, -15}, {1, 5});
-  EXPECT_EQ(room, store::KeysAndBytes());
-  EXPECT_EQ(state_.Judge(room), kAdmit);
+  EXPECT_EQ(state_.Judge({-3, -15}), kAdmit);
+}
+
+TEST_F(QuotaStateTest, ReplicasGetOnlyAQuotaThatIsCountedAndRefuses) {
+  SetLimits({}, 1000);
+  Use(1, 700, /*is_complete=*/false);
+  EXPECT_EQ(state_.ForReplicas(), std::nullopt);
+  Use(2, 5000);
+  Use(2, 5010);
+  EXPECT_EQ(state_.ForReplicas(), (store::CountedQuota{"/p/\xff", 5000}));
+  SetLimits({}, 1000, /*warn_only=*/true);
+  EXPECT_EQ(state_.ForReplicas(), std::nullopt);
 }
 
 TEST_F(QuotaStateTest, AHigherLimitReopensAtOnce) {

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "common/check.h"
+#include "rules.pb.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_file.h"
 #include "store/files/wal_file_system.h"
@@ -37,10 +38,18 @@ Entry ByRoot(Entry entry) {
   return entry;
 }
 
-// Gives a put no room for a new key.
-Entry OnlyAsUpdate(Entry entry) {
+// Sets a quota that has no room for a new key.
+Entry FullQuota(Entry in_place_of) {
+  raftkvpb::RuleChange change;
+  change.mutable_rule()->mutable_quota()->set_max_keys(0);
+  in_place_of.payload = std::make_shared<const std::string>(
+      store::EncodeCommand(store::CommandType::kRule, 1, {}, change.SerializeAsString()));
+  return in_place_of;
+}
+
+Entry UnderQuota(Entry entry) {
   store::Command put = store::DecodeCommand(entry.bytes()).value();
-  put.bounds = {{"", 0, 100}};
+  put.quotas = {{"", 100}};
   entry.payload = std::make_shared<const std::string>(store::EncodeCommand(put));
   return entry;
 }
@@ -428,10 +437,11 @@ TEST_F(DumpSalvageTest, DamageInTheWalCostsOnlyItsEntry) {
   EXPECT_THAT(result.problems, testing::Contains(HasSubstr("log entries 10 to 10 are lost")));
 }
 
-TEST_F(DumpSalvageTest, AWriteThatExceededItsBoundsStaysWithoutEffect) {
+TEST_F(DumpSalvageTest, AWriteThatExceededItsQuotaStaysWithoutEffect) {
   MakeNode();
-  const std::vector<Entry> puts{OnlyAsUpdate(Put(10, 2, "k", "v")), Put(11, 2, "a", "2")};
-  node_->Append(puts, {Term(2), NodeId(0xa2), Index(11)});
+  const std::vector<Entry> puts{FullQuota(Put(10, 2, "", "")), UnderQuota(Put(11, 2, "k", "v")),
+                                UnderQuota(Put(12, 2, "a", "2"))};
+  node_->Append(puts, {Term(2), NodeId(0xa2), Index(12)});
   std::vector<Entry> unapplied = Entries();
   unapplied.erase(
       unapplied.begin(),
@@ -443,16 +453,17 @@ TEST_F(DumpSalvageTest, AWriteThatExceededItsBoundsStaysWithoutEffect) {
   const ProgramResult verified = Dump({"verify"});
   EXPECT_EQ(verified.exit_code, kExitFine) << verified.out;
   EXPECT_THAT(Dump({"log", "-o", "jsonl"}).out,
-              HasSubstr(R"("bounds":[{"prefix":"","keys":0,"bytes":100}])"));
+              HasSubstr(R"("quotas":[{"prefix":"","lowest_bytes":100}])"));
   EXPECT_EQ(Salvage().keys, Everything());
 }
 
-TEST_F(DumpSalvageTest, AnUpdateOfALostKeyIsNotDroppedForItsBounds) {
+TEST_F(DumpSalvageTest, AnUpdateOfALostKeyIsNotDroppedForItsQuota) {
   MakeNode();
+  node_->Append({FullQuota(Put(10, 2, "", ""))}, {Term(2), NodeId(0xa2), Index(9)});
   const std::string wal = NewestWal();
   const uint64_t before = LogBytes(wal);
-  node_->Append({Put(10, 2, "k", "lost")}, {Term(2), NodeId(0xa2), Index(9)});
-  node_->Append({OnlyAsUpdate(Put(11, 2, "k", "kept"))}, {Term(2), NodeId(0xa2), Index(11)});
+  node_->Append({Put(11, 2, "k", "lost")}, {Term(2), NodeId(0xa2), Index(9)});
+  node_->Append({UnderQuota(Put(12, 2, "k", "kept"))}, {Term(2), NodeId(0xa2), Index(12)});
   Crash();
   FlipByte(wal, static_cast<off_t>(before + 30), 4);
   Result result = Salvage();

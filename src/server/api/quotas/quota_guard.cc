@@ -9,7 +9,7 @@
 #include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 #include "common/events/events.h"
-#include "store/mvcc/growth.h"
+#include "store/quotas/growth.h"
 
 namespace raftkv::server {
 namespace {
@@ -34,14 +34,15 @@ struct QuotaGuard::Check : std::enable_shared_from_this<Check> {
   virtual void Propose(QuotaClaim claim) = 0;
   virtual void Fail(Status status) = 0;
 
+  store::CommandType type = store::CommandType::kPut;
   size_t request_bytes = 0;
   RequestContext context;
   Clock::time_point began = Clock::now();
   // This is earlier if the write has waited for others of its connection.
   Clock::time_point arrived = began;
-  bool leader_takes_bounds = true;
   // These describe the last look.
-  bool may_have_bounds = false;
+  bool is_judged_by_replicas = false;
+  bool lacked_count = false;
   bool had_caught_up = false;
   bool missed_earlier_writes = false;  // of its connection
   std::optional<store::PrefixChanges> growth;
@@ -56,35 +57,38 @@ struct QuotaGuard::CheckOf final : Check {
   Status AddGrowth(store::MvccView* view, const store::ReadBounds& bounds,
                    store::PrefixChanges* changes) const override {
     if constexpr (std::is_same_v<Request, etcdserverpb::TxnRequest>) {
-      // Without bounds, nothing holds a transaction to the branch that it would take now.
-      if (!may_have_bounds) return store::AddGrowthOfAllPuts(view, bounds, request, changes);
+      // Another branch may come true before it is applied.
+      if (!is_judged_by_replicas) return store::AddGrowthOfAllPuts(view, bounds, request, changes);
     }
     return store::AddGrowth(view, bounds, request, changes);
   }
   void Propose(QuotaClaim claim) override {
-    if (!may_have_bounds) claim.bounds.clear();
-    const auto on_result = [this, self = shared_from_this(), claim](Status status,
-                                                                    Response&& response) {
-      guard->ledger_.Release(claim);
-      if (status.reason() == Reason::kQuotaExceeded) return guard->LookAgain(self, {});
-      // A leader that knows of an older member refuses bounds with this code, so try without them. If the
-      // code had another cause, that try fails too.
-      leader_takes_bounds = claim.bounds.empty() || status.code() != Code::kFailedPrecondition;
-      if (!leader_takes_bounds) return guard->LookAgain(self, {});
-      done(std::move(status), std::move(response));
-    };
-    guard->path_->Submit<Response>(type, request, context, on_result, claim.bounds);
+    guard->Propose(type, request, context, std::move(claim), std::move(done));
   }
   void Fail(Status status) override { done(std::move(status), {}); }
 
   QuotaGuard* guard = nullptr;
-  store::CommandType type = store::CommandType::kPut;
   Request request;
   Done<Response> done;
 };
 
 QuotaGuard::QuotaGuard(RequestPath* path, const store::KvStore* store, ReadLanes* lanes)
     : path_(path), store_(store), lanes_(lanes), ledger_(path->admission()->quotas()) {}
+
+template <typename Response, typename Request>
+void QuotaGuard::Propose(store::CommandType type, const Request& request,
+                         const RequestContext& context, QuotaClaim claim, Done<Response> done) {
+  std::vector<store::CountedQuota> counted = std::exchange(claim.counted, {});
+  if (!has_exact_quotas()) counted.clear();
+  if (!claim.rooms.empty()) {
+    done = [this, held = std::move(claim), holder = context.holder(), finish = std::move(done)](
+               Status status, Response&& response) {
+      ledger_.Release(held, status, holder, Clock::now());
+      finish(std::move(status), std::move(response));
+    };
+  }
+  path_->Submit(type, request, context, std::move(done), counted);
+}
 
 template <typename Response, typename Request>
 void QuotaGuard::Submit(store::CommandType type, const Request& request,
@@ -94,16 +98,8 @@ void QuotaGuard::Submit(store::CommandType type, const Request& request,
   store::AddMostGrowth(request, &most);
   QuotaLedger::Decision decision =
       ledger_.Decide(most, most, context.holder(), /*is_final=*/false, Clock::now());
-  if (decision.verdict == QuotaVerdict::kAdmit) {
-    if (!decision.claim.rooms.empty()) {
-      done = [this, claim = std::move(decision.claim), finish = std::move(done)](
-                 Status status, Response&& response) {
-        ledger_.Release(claim);
-        finish(std::move(status), std::move(response));
-      };
-    }
-    return path_->Submit(type, request, context, std::move(done));
-  }
+  if (decision.verdict == QuotaVerdict::kAdmit)
+    return Propose(type, request, context, std::move(decision.claim), std::move(done));
   if (Status status = path_->CheckVoting(); !status.ok()) return done(std::move(status), {});
   const auto check = std::make_shared<CheckOf<Response, Request>>();
   check->guard = this;
@@ -126,12 +122,14 @@ void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
   const WritePlace* const place = check->context.write_place.get();
   check->missed_earlier_writes = place != nullptr && place->follows_unfinished();
   check->had_caught_up = check->arrived <= caught_up_to_.load();
-  check->may_have_bounds =
-      check->leader_takes_bounds && path_->feature_level() >= store::kFeatureLevelOfBounds;
   const auto measure = [this, check](const store::MayGoOn& may_go_on) -> Status {
     store::PrefixChanges* const growth = &check->growth.emplace(ledger_.NoGrowth());
     store::PrefixChanges* const most = &check->most.emplace(*growth);
     check->AddMostGrowth(most);  // for a retry too, whose session may expire on its way
+    const bool is_exact = has_exact_quotas();
+    check->lacked_count =
+        is_exact && check->type == store::CommandType::kTxn && !ledger_.AreCounted(*most);
+    check->is_judged_by_replicas = is_exact && !check->lacked_count;
     RAFTKV_ASSIGN_OR_RETURN(const bool is_retry, path_->IsRetry(check->context));
     if (is_retry) return Status::Ok();
     return store_->ReadView(may_go_on, [&](store::MvccView* view, const store::ReadBounds& bounds) {
@@ -146,9 +144,13 @@ void QuotaGuard::Look(const std::shared_ptr<Check>& check) {
 }
 
 void QuotaGuard::Decide(const std::shared_ptr<Check>& check) {
-  const bool is_final = check->had_caught_up && !check->missed_earlier_writes;
+  const bool is_final =
+      check->had_caught_up && !check->missed_earlier_writes && !check->lacked_count;
   QuotaLedger::Decision decision =
       ledger_.Decide(*check->growth, *check->most, check->context.holder(), is_final, Clock::now());
+  // Once the count is there, only the branch that a transaction takes is measured, which may add less.
+  if (check->lacked_count && decision.verdict == QuotaVerdict::kRefuse)
+    decision.verdict = QuotaVerdict::kWait;
   switch (decision.verdict) {
     case QuotaVerdict::kAdmit:
       return check->Propose(std::move(decision.claim));

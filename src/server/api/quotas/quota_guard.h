@@ -1,8 +1,8 @@
-// Enforces the quotas on prefixes, at the member that receives a write.
+// Keeps writes that don't fit their quotas out of the log, at the member that receives them.
 //
 // Most writes fit even if all their keys are new, and go on at once. For the others, a reader thread
-// looks up what they would really add. Other writes can change that before they are applied. So they
-// carry their room as bounds (store::GrowthBound), do nothing if they need more, and are judged again.
+// looks up what they would really add. Other writes can change that, or take the room, before they are
+// applied. So each names its quotas, and the replicas have the last word (store/quotas/quota_applier.h).
 //
 // Before a write is refused, the member catches up with the cluster and looks again. It may have missed
 // a delete, a higher quota, or the first try of the same write.
@@ -51,6 +51,12 @@ class QuotaGuard {
   template <typename Response, typename Request>
   struct CheckOf;
 
+  template <typename Response, typename Request>
+  void Propose(store::CommandType type, const Request& request, const RequestContext& context,
+               QuotaClaim claim, Done<Response> done);
+  bool has_exact_quotas() const {
+    return path_->feature_level() >= store::kFeatureLevelOfExactQuotas;
+  }
   void Look(const std::shared_ptr<Check>& check);
   void Decide(const std::shared_ptr<Check>& check);
   bool Hold(const Check& check, Clock::duration pause, std::function<void()> resume);

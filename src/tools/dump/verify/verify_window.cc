@@ -61,7 +61,7 @@ StatusOr<Change> ChangeOf(const wal::EntryView& entry, bool may_refuse) {
       const bool plain =
           !change.put.ignore_value() && !change.put.ignore_lease() && change.put.lease() == 0;
       const bool may_do_nothing =
-          may_refuse || command.session.present() || !command.bounds.empty();
+          may_refuse || command.session.present() || !command.quotas.empty();
       change.effect = plain && !may_do_nothing ? Effect::kOne : Effect::kMaybe;
       break;
     }

@@ -1,4 +1,4 @@
-#include "store/mvcc/prefix_counts.h"
+#include "store/quotas/prefix_counts.h"
 
 #include <utility>
 
@@ -41,6 +41,12 @@ std::vector<std::string> PrefixCounts::Uncounted() const {
   return prefixes;
 }
 
+std::shared_ptr<std::mutex> PrefixCounts::TurnToCount(std::string_view prefix) const {
+  const MutexLock lock(&mutex_);
+  const auto found = tallies_.find(prefix);
+  return found == tallies_.end() || found->second.is_complete ? nullptr : found->second.turn;
+}
+
 std::optional<PrefixCounts::Pass> PrefixCounts::BeginPass(std::string_view prefix) const {
   const MutexLock lock(&mutex_);
   const auto found = tallies_.find(prefix);
@@ -67,7 +73,8 @@ Status PrefixCounts::RunPass(const Pass& pass, MvccView* view) {
 bool PrefixCounts::Note(const Pass& pass, KeysAndBytes found, bool is_complete) {
   const MutexLock lock(&mutex_);
   const auto tally = tallies_.find(pass.prefix);
-  if (tally == tallies_.end() || tally->second.id != pass.id) return false;
+  if (tally == tallies_.end() || tally->second.id != pass.id || tally->second.is_complete)
+    return false;
   tally->second.start = found - pass.changes;
   tally->second.is_complete = is_complete;
   return true;

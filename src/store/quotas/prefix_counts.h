@@ -1,14 +1,15 @@
 // Counts the live keys and their bytes under each prefix that has a quota.
 //
-// The counts are not stored, and applying a write never depends on them. The apply thread adds up
-// the changes under a prefix from the moment that it learns of it. Another thread reads once what was
-// there at some later revision, which tells what the changes started from.
+// The counts are not stored. The apply thread adds up the changes under a prefix from the moment that it
+// learns of it. One pass, usually on another thread, reads what was there at some later revision, which
+// tells what the changes started from. Complete counts decide what replicas store (quota_applier.h).
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -50,10 +51,12 @@ class PrefixCounts {
 
   // Returns the prefixes whose counts are not complete.
   std::vector<std::string> Uncounted() const;
+  // Returns the mutex to hold during a pass over `prefix`, or null if it needs none.
+  std::shared_ptr<std::mutex> TurnToCount(std::string_view prefix) const;
   // Returns the pass that `prefix` needs, if it needs one.
   std::optional<Pass> BeginPass(std::string_view prefix) const;
   // Reads the keys of a pass. `view` must have been made after the pass began, and must not be
-  // compacted beyond its revision. One thread at a time.
+  // compacted beyond its revision. Hold TurnToCount meanwhile.
   Status RunPass(const Pass& pass, MvccView* view);
 
  private:
@@ -62,6 +65,7 @@ class PrefixCounts {
     KeysAndBytes start;
     KeysAndBytes changes;
     bool is_complete = false;
+    std::shared_ptr<std::mutex> turn = std::make_shared<std::mutex>();
   };
 
   // Returns false if the count is no longer wanted.

@@ -1,46 +1,31 @@
-#include "store/mvcc/growth.h"
+#include "store/quotas/growth.h"
 
 #include <algorithm>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
-#include "common/check.h"
-#include "common/errors/wire_texts.h"
 #include "store/mvcc/txn.h"
 
 namespace raftkv::store {
 
 namespace {
 
-StatusOr<KeysAndBytes> ChangeByPut(MvccView* view, const ReadBounds& bounds,
-                                   const etcdserverpb::PutRequest& request) {
-  if (request.ignore_value()) return KeysAndBytes();
+StatusOr<KeysAndBytes> ChangeByPut(MvccView* view, const ReadBounds& bounds, const PutSize& put) {
+  if (put.keeps_value) return KeysAndBytes();
   std::optional<KeyVersion> replaced;
-  RAFTKV_RETURN_IF_ERROR(view->GetWithoutValue(request.key(), bounds.revision, &replaced));
-  const KeysAndBytes put = KeysAndBytes::OfKey(request.key(), request.value().size());
-  return replaced ? put - KeysAndBytes::OfKey(request.key(), replaced->value_bytes()) : put;
-}
-
-template <typename Request>
-Status AddGrowthOfBody(MvccView* view, const ReadBounds& bounds, std::string_view body,
-                       PrefixChanges* growth) {
-  Request request;
-  RAFTKV_CHECK(request.ParseFromArray(body.data(), static_cast<int>(body.size())),
-               "a command with bounds can't be parsed");
-  return AddGrowth(view, bounds, request, growth);
+  RAFTKV_RETURN_IF_ERROR(view->GetWithoutValue(put.key, bounds.revision, &replaced));
+  const KeysAndBytes added = KeysAndBytes::OfKey(put.key, put.value_bytes);
+  return replaced ? added - KeysAndBytes::OfKey(put.key, replaced->value_bytes()) : added;
 }
 
 }  // namespace
 
 // A put that keeps the value fails unless its key exists, so it never adds anything.
-void AddMostGrowth(const etcdserverpb::PutRequest& request, PrefixChanges* growth) {
-  if (request.ignore_value()) return;
-  growth->Add(request.key(), KeysAndBytes::OfKey(request.key(), request.value().size()));
+void AddMostGrowth(const PutSize& put, PrefixChanges* growth) {
+  if (!put.keeps_value) growth->Add(put.key, KeysAndBytes::OfKey(put.key, put.value_bytes));
 }
 
 void AddMostGrowth(const etcdserverpb::TxnRequest& request, PrefixChanges* growth) {
@@ -48,10 +33,10 @@ void AddMostGrowth(const etcdserverpb::TxnRequest& request, PrefixChanges* growt
              [growth](const etcdserverpb::PutRequest& put) { AddMostGrowth(put, growth); });
 }
 
-Status AddGrowth(MvccView* view, const ReadBounds& bounds, const etcdserverpb::PutRequest& request,
+Status AddGrowth(MvccView* view, const ReadBounds& bounds, const PutSize& put,
                  PrefixChanges* growth) {
-  RAFTKV_ASSIGN_OR_RETURN(const KeysAndBytes change, ChangeByPut(view, bounds, request));
-  growth->Add(request.key(), change);
+  RAFTKV_ASSIGN_OR_RETURN(const KeysAndBytes change, ChangeByPut(view, bounds, put));
+  growth->Add(put.key, change);
   return Status::Ok();
 }
 
@@ -93,26 +78,6 @@ Status AddGrowthOfAllPuts(MvccView* view, const ReadBounds& bounds,
   for (const etcdserverpb::PutRequest* put : puts) {
     RAFTKV_ASSIGN_OR_RETURN(const KeysAndBytes change, ChangeByPut(view, bounds, *put));
     if (change.bytes > 0) growth->Add(put->key(), change);
-  }
-  return Status::Ok();
-}
-
-Status CheckGrowthBounds(MvccView* view, const ReadBounds& bounds, const Command& command) {
-  std::vector<std::string> prefixes;
-  prefixes.reserve(command.bounds.size());
-  for (const GrowthBound& bound : command.bounds) prefixes.push_back(bound.prefix);
-  PrefixChanges growth(std::make_shared<const PrefixSet>(std::move(prefixes)));
-  const auto add = command.type == CommandType::kPut ? AddGrowthOfBody<etcdserverpb::PutRequest>
-                                                     : AddGrowthOfBody<etcdserverpb::TxnRequest>;
-  RAFTKV_RETURN_IF_ERROR(add(view, bounds, command.body, &growth));
-  for (size_t i = 0; i < command.bounds.size(); ++i) {
-    if (std::cmp_greater(growth.sums()[i].keys, command.bounds[i].keys) ||
-        std::cmp_greater(growth.sums()[i].bytes, command.bounds[i].bytes)) {
-      return {Code::kResourceExhausted,
-              std::string(TextOfReason(Reason::kQuotaExceeded)) +
-                  ": the write would have added more than it had room for",
-              Reason::kQuotaExceeded};
-    }
   }
   return Status::Ok();
 }
