@@ -78,7 +78,7 @@ bool MayHaveMade(const store::Command& command, const NewestChange& change) {
 }  // namespace
 
 // Entries after the one that is found may have been applied too. They changed no key, and applying
-// them again changes none either.
+// them again changes none either, unless a quota that refused one has since been raised.
 Status GuessApplied(const LogRemains& log, StateRemains* state) {
   RAFTKV_ASSIGN_OR_RETURN(const NewestChange newest, FindNewestChange(state));
   store::AppliedRecord& applied = state->applied;

@@ -18,6 +18,9 @@
 #include "common/errors/reason.h"
 #include "common/usage/prefix_end.h"
 #include "store/files/rocksdb_status.h"
+#include "store/quotas/prefix_counts.h"
+#include "store/quotas/quota_limits.h"
+#include "store/records/rules.h"
 #include "store/tables/bounded_iterator.h"
 #include "tools/dump/read/log_write.h"
 #include "tools/salvage/merge_rights.h"
@@ -162,7 +165,7 @@ class DoubtfulReplay {
          {"intact_records_behind", plan_.log->CountAfter(last)}});
     doubts_.DoubtRevisionsAfter(applied.revision);
     doubts_.sessions.Add(KeySpan::OfKind(store::kSessionKind));
-    doubts_.lacks_leases = doubts_.lacks_rights = true;
+    doubts_.lacks_leases = doubts_.lacks_rights = doubts_.lacks_rules = true;
     seen_clients_.clear();
     ended_leases_.clear();
     applied.position.index = last;
@@ -329,20 +332,54 @@ class DoubtfulReplay {
     return Status::Ok();
   }
 
-  // Whether a write fitted depends on all keys under its quotas. Nearly every write in the log did, so
-  // it is applied without its quotas if they or these keys are in doubt.
+  // Whether a write fitted depends on its quotas and on all keys under them. Nearly every write in the
+  // log did, so it is applied without its quotas if any of that is in doubt. Only near a limit does it
+  // become doubtful itself, or one lost key would spoil all later writes under its prefix.
   Status CheckQuotas(Step* step) {
     if (step->command.quotas.empty()) return Status::Ok();
-    bool is_unknown = !step->depends_on.empty() || doubts_.lacks_rules;
+    RAFTKV_ASSIGN_OR_RETURN(const bool is_near, IsNearALimit(*step));
+    if (!is_near && has_assumed_room_) return Status::Ok();
+    bool is_unknown = doubts_.lacks_rules || (is_near && !step->depends_on.empty());
     for (const store::CountedQuota& quota : step->command.quotas) {
       RAFTKV_ASSIGN_OR_RETURN(const Unknown unknown,
                               UnknownOf(quota.prefix, PrefixEnd(quota.prefix)));
       is_unknown |= unknown.all || unknown.value;
     }
     if (!is_unknown) return Status::Ok();
-    step->command.quotas.clear();
-    step->MayFailBy(step->depends_on.empty() ? "whether it fitted a quota" : step->depends_on);
+    if (is_near) {
+      step->command.quotas.clear();
+      step->MayFailBy(step->depends_on.empty() ? "whether it fitted a quota" : step->depends_on);
+      return Status::Ok();
+    }
+    has_assumed_room_ = true;
+    const std::string what =
+        "later writes under a quota were applied, because what is left of the data is well below "
+        "it; "
+        "if the quota was in fact full, the cluster may have refused some of them";
+    draft_->losses.Note(what, {{"type", "note"}, {"what", what}});
     return Status::Ok();
+  }
+
+  // Returns whether a write could come within a tenth of one of its quotas.
+  StatusOr<bool> IsNearALimit(const Step& step) {
+    RAFTKV_RETURN_IF_ERROR(Flush());
+    const std::shared_ptr<const store::Rules> rules = draft_->kv()->rules();
+    for (const auto& [prefix, lowest_bytes] : step.command.quotas) {
+      const auto found = rules->quotas.find(prefix);
+      if (found == rules->quotas.end()) continue;
+      const raftkvpb::Quota& quota = found->second;
+      store::KeysAndBytes growth{2 * store::QuotaLimit::OnKeys(quota).margin(),
+                                 2 * store::QuotaLimit::OnBytes(quota).margin()};
+      for (const auto* put : step.write.puts) {
+        if (put->key().starts_with(prefix))
+          growth += store::KeysAndBytes::OfKey(put->key(), put->value().size());
+      }
+      RAFTKV_RETURN_IF_ERROR(draft_->kv()->CountPrefix(prefix));
+      if (!store::FitsQuota(quota, draft_->kv()->prefix_counts()->Of(prefix).use, growth,
+                            lowest_bytes))
+        return true;
+    }
+    return false;
   }
 
   // The first entry of a client whose session is in doubt may repeat a write that was applied before.
@@ -489,6 +526,7 @@ class DoubtfulReplay {
   std::set<std::string> seen_clients_;  // since the last hole, as are the ended leases
   std::set<int64_t> ended_leases_;
   bool has_seen_logins_ = false;
+  bool has_assumed_room_ = false;
   uint64_t etcd_auth_revision_;  // it was at least this
 };
 

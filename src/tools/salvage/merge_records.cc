@@ -132,8 +132,10 @@ class RecordMerge {
 
   // Nothing counts the rules, so a gap may hide all of them, or none.
   Status NoteHiddenRules() {
+    // The rules may be newer than a guessed position.
+    draft_->doubts.lacks_rules =
+        !base_.is_etcd && (base_.is_applied_guessed || base_.HasGapIn(store::kRuleKind));
     if (base_.is_etcd || !base_.HasGapIn(store::kRuleKind)) return Status::Ok();
-    draft_->doubts.lacks_rules = true;
     const Cursor cursor = sources_.front()->Read(KeySpan::OfKind(store::kRuleKind));
     RAFTKV_ASSIGN_OR_RETURN(const FoundRecord* const first, cursor->Next());
     if (first != nullptr) return Status::Ok();  // CopyKind reports the loss

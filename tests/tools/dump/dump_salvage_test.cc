@@ -38,10 +38,10 @@ Entry ByRoot(Entry entry) {
   return entry;
 }
 
-// Sets a quota that has no room for a new key.
-Entry FullQuota(Entry in_place_of) {
+// Sets a quota on all keys.
+Entry QuotaOf(uint64_t keys, Entry in_place_of) {
   raftkvpb::RuleChange change;
-  change.mutable_rule()->mutable_quota()->set_max_keys(0);
+  change.mutable_rule()->mutable_quota()->set_max_keys(keys);
   in_place_of.payload = std::make_shared<const std::string>(
       store::EncodeCommand(store::CommandType::kRule, 1, {}, change.SerializeAsString()));
   return in_place_of;
@@ -439,7 +439,7 @@ TEST_F(DumpSalvageTest, DamageInTheWalCostsOnlyItsEntry) {
 
 TEST_F(DumpSalvageTest, AWriteThatExceededItsQuotaStaysWithoutEffect) {
   MakeNode();
-  const std::vector<Entry> puts{FullQuota(Put(10, 2, "", "")), UnderQuota(Put(11, 2, "k", "v")),
+  const std::vector<Entry> puts{QuotaOf(0, Put(10, 2, "", "")), UnderQuota(Put(11, 2, "k", "v")),
                                 UnderQuota(Put(12, 2, "a", "2"))};
   node_->Append(puts, {Term(2), NodeId(0xa2), Index(12)});
   std::vector<Entry> unapplied = Entries();
@@ -459,7 +459,7 @@ TEST_F(DumpSalvageTest, AWriteThatExceededItsQuotaStaysWithoutEffect) {
 
 TEST_F(DumpSalvageTest, AnUpdateOfALostKeyIsNotDroppedForItsQuota) {
   MakeNode();
-  node_->Append({FullQuota(Put(10, 2, "", ""))}, {Term(2), NodeId(0xa2), Index(9)});
+  node_->Append({QuotaOf(0, Put(10, 2, "", ""))}, {Term(2), NodeId(0xa2), Index(9)});
   const std::string wal = NewestWal();
   const uint64_t before = LogBytes(wal);
   node_->Append({Put(11, 2, "k", "lost")}, {Term(2), NodeId(0xa2), Index(9)});
@@ -469,6 +469,21 @@ TEST_F(DumpSalvageTest, AnUpdateOfALostKeyIsNotDroppedForItsQuota) {
   Result result = Salvage();
   EXPECT_EQ(result.keys["k"], "kept") << result.text;
   EXPECT_THAT(result.problems, testing::Contains(HasSubstr("whether it fitted a quota")));
+}
+
+TEST_F(DumpSalvageTest, ALostWriteSpoilsNoLaterOnesUnderARoomyQuota) {
+  MakeNode();
+  node_->Append({QuotaOf(1000, Put(10, 2, "", ""))}, {Term(2), NodeId(0xa2), Index(9)});
+  const std::string wal = NewestWal();
+  const uint64_t before = LogBytes(wal);
+  node_->Append({Put(11, 2, "k", "lost")}, {Term(2), NodeId(0xa2), Index(9)});
+  node_->Append({UnderQuota(Put(12, 2, "k", "kept"))}, {Term(2), NodeId(0xa2), Index(12)});
+  Crash();
+  FlipByte(wal, static_cast<off_t>(before + 30), 4);
+  Result result = Salvage();
+  EXPECT_EQ(result.keys["k"], "kept") << result.text;
+  EXPECT_THAT(result.text, HasSubstr("if the quota was in fact full"));
+  EXPECT_THAT(result.text, testing::Not(HasSubstr("whether it fitted a quota")));
 }
 
 // The lost write leaves no hole in the indexes.
