@@ -27,6 +27,7 @@
 #include "server/admission/rooms/lease_room.h"
 #include "server/admission/rooms/memory_budget.h"
 #include "server/auth/credentials.h"
+#include "store/engine/engine_options.h"
 #include "store/engine/long_keys.h"
 #include "store/kv_store.h"
 
@@ -71,9 +72,12 @@ class Admission {
     uint64_t leases = 0;
     uint64_t rights_bytes = 0;
 
-    void AddVersionOf(std::string_view key) {
+    // Takes a put, or a copied change. A large value and a lease each store the key once more.
+    void AddVersion(const auto& put) {
       has_data = true;
-      key_weight += store::WeightOfKey(key.size());
+      const uint64_t copies = 1U + (put.value().size() >= store::kLargeValueBytes ? 1U : 0U) +
+                              (put.lease() != 0 ? 1U : 0U);
+      key_weight += copies * store::WeightOfKey(put.key().size());
     }
   };
   // Counts the growth at once. node/memory_keeper.h soon replaces the counts by those of the applied

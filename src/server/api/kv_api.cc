@@ -82,7 +82,7 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
 void KvApi::Put(etcdserverpb::PutRequest request, const RequestContext& context,
                 Done<Large<etcdserverpb::PutResponse>> done) {
   Admission::Growth growth;
-  growth.AddVersionOf(request.key());
+  growth.AddVersion(request);
   path_->Admit(growth, std::move(request), context, std::move(done), [this](auto&&... call) {
     Write(store::CommandType::kPut, std::forward<decltype(call)>(call)...);
   });
@@ -111,7 +111,7 @@ void KvApi::Txn(etcdserverpb::TxnRequest request, const RequestContext& context,
     return;
   }
   Admission::Growth growth;
-  store::ForEachPut(request, [&growth](const auto& put) { growth.AddVersionOf(put.key()); });
+  store::ForEachPut(request, [&growth](const auto& put) { growth.AddVersion(put); });
   path_->Admit(growth, std::move(request), context, std::move(done), [this](auto&&... call) {
     WriteIfFew(store::CommandType::kTxn, std::forward<decltype(call)>(call)...);
   });

@@ -31,7 +31,7 @@ void RevisionApi::Copy(raftkvpb::CopyRequest request, const RequestContext& cont
   Admission::Growth growth{.leases = static_cast<uint64_t>(request.leases_size())};
   const auto add_puts = [&growth](const raftkvpb::CopiedRevision& revision) {
     for (const raftkvpb::CopiedChange& change : revision.changes())
-      if (change.version() != 0) growth.AddVersionOf(change.key());
+      if (change.version() != 0) growth.AddVersion(change);
   };
   add_puts(request.part_changes());
   std::ranges::for_each(request.revisions(), add_puts);

@@ -18,6 +18,17 @@ MemoryBudget FirstMemoryBudget(const ServerOptions& options) {
   return MemoryBudget(plan.limit_bytes, plan.cache_bytes(), HeldMemoryBytes);
 }
 
+Status CheckRoomForKeys(uint64_t weight, uint64_t limit_bytes) {
+  const uint64_t needed = weight / 5 * 2;  // measured at 256 MiB, and cautious above that
+  if (needed <= limit_bytes) return Status::Ok();
+  return {Code::kFailedPrecondition,
+          "the data has so many versions of keys of 8 KiB or more that merging its tables needs a "
+          "memory limit of at least " +
+              std::to_string((needed >> 20) + 1) +
+              " MiB. Give the member that much, at least until you have deleted such keys, "
+              "compacted and defragmented"};
+}
+
 MemoryKeeper::MemoryKeeper(const ServerOptions& options, MemoryBudget* budget,
                            store::Engine* engine, store::KvStore* state, Tokens* tokens)
     : options_(options),
@@ -86,6 +97,11 @@ void MemoryKeeper::WeighLongKeys(MemoryPlanner::Time now) {
   is_weighing_ = true;
   resizer_.Post([this, counted] {
     long_key_weight_ = store::MeasureState(engine_).long_key_weight;
+    const Status room = CheckRoomForKeys(long_key_weight_, budget_->limit_bytes());
+    if (std::exchange(has_room_for_keys_, room.ok()) && !room.ok()) {
+      LogEvent(EventKind::kProcess, LogLevel::kWarning, "this member would not start again: {}",
+               room.message());
+    }
     // What was admitted meanwhile stays counted.
     budget_->Add(MemoryBudget::kLongKeys, static_cast<int64_t>(long_key_weight_ - counted));
     is_weighing_ = false;

@@ -22,6 +22,10 @@ namespace raftkv::server {
 // Returns the budget that a node starts with.
 MemoryBudget FirstMemoryBudget(const ServerOptions& options);
 
+// Returns an error if stored long keys of this weight are more than a member can merge within
+// `limit_bytes`. Puts stop well before that, but a restore or a lower limit can leave it with any amount.
+Status CheckRoomForKeys(uint64_t weight, uint64_t limit_bytes);
+
 class MemoryKeeper {
  public:
   // All arguments must outlive this object.
@@ -55,8 +59,9 @@ class MemoryKeeper {
   uint64_t last_lasting_bytes_ = 0;
   bool has_resized_ = false;
   std::optional<MemoryPlanner::Time> weighed_at_;
-  uint64_t key_refusals_ = 0;     // up to then
-  uint64_t long_key_weight_ = 0;  // belongs to `resizer_` while `is_weighing_`
+  uint64_t key_refusals_ = 0;      // up to then
+  uint64_t long_key_weight_ = 0;   // belongs to `resizer_` while `is_weighing_`
+  bool has_room_for_keys_ = true;  // and so does this
   std::atomic<bool> is_weighing_{false};
   WorkerPool resizer_{1, "memtables"};
 };

@@ -12,6 +12,7 @@
 #include "datadir/new_directory.h"
 #include "server/node/backup_disk.h"
 #include "server/node/etcd_takeover.h"
+#include "server/node/memory_keeper.h"
 #include "server/node/restore_report.h"
 #include "server/peer/first_start_wait.h"
 #include "server/peer/recovery_calls.h"
@@ -59,19 +60,6 @@ start::Flags StartFlags(const ServerOptions& options, const MemberIdentity& iden
   flags.restore = {options.restores_if_empty, options.restore_history, options.restore_to,
                    static_cast<int64_t>(options.backup.lag_ms)};
   return flags;
-}
-
-// Puts stop at less than a third of what a start allows. But a restore, or a lower limit, can leave a
-// member with any amount, and its first merge would kill it.
-Status CheckRoomForKeys(const ServerOptions& options, store::Engine* engine) {
-  const uint64_t needed = store::MeasureState(engine).long_key_weight / 5 * 2;
-  if (needed <= options.FirstMemoryPlan().limit_bytes) return Status::Ok();
-  return {Code::kFailedPrecondition,
-          "the data has so many versions of keys of 8 KiB or more that merging its tables needs a "
-          "memory limit of at least " +
-              std::to_string((needed >> 20) + 1) +
-              " MiB. Give the member that much, at least until you have deleted such keys, "
-              "compacted and defragmented"};
 }
 
 class MachineHost final : public start::StartHost {
@@ -219,7 +207,8 @@ StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options, const Me
   do {
     RAFTKV_ASSIGN_OR_RETURN(std::unique_ptr<start::Started> started, starter.Step());
     if (started == nullptr) continue;
-    RAFTKV_RETURN_IF_ERROR(CheckRoomForKeys(options, started->data.engine.get()));
+    RAFTKV_RETURN_IF_ERROR(CheckRoomForKeys(
+        store::MeasureState(started->data.engine.get()).long_key_weight, memory.limit_bytes()));
     identity.id = started->standing.member;
     identity.cluster_id = started->standing.history.cluster;
     identity.history->Set(started->standing.history);

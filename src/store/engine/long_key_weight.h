@@ -1,7 +1,7 @@
 // Adds up the long keys of each table, so that a node can refuse more of them than it could merge.
 //
 // While a merge writes a table, RocksDB holds about seven copies of its index, which has a long key
-// for every few of its versions (long_key_blocks.h). Ending the table early would keep twenty copies
+// for each block of its versions (long_key_blocks.h). Ending the table early would keep twenty copies
 // for good (long_keys.h). So that memory can only be bounded by what is stored.
 #pragma once
 
