@@ -1,6 +1,6 @@
 // Holds the rules by which applications share a cluster, and encodes them as records of the kv column
-// family. The store only keeps rules. Members enforce them before they propose a write, so no rule
-// changes what applying a write does.
+// family. Members enforce them before they propose a write. A quota is also checked when a write that
+// names it is applied (quotas/quota_applier.h).
 //
 // Keys (docs/reference/on-disk-format.md):
 //

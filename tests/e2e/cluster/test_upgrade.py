@@ -173,7 +173,7 @@ def test_a_held_upgrade_is_finalized_only_when_all_members_run_the_new_version(m
     assert [node.metric("raftkv_upgrade_held") for node in cluster.nodes] == [0, 0, 0]
 
 
-def start_before_bounds(make_cluster):
+def start_last_release_cluster(make_cluster):
     cluster = make_cluster(3, **STEADY)
     for node in cluster.nodes:
         node.binary = releases.program(releases.LAST, "raftkvd")
@@ -182,8 +182,8 @@ def start_before_bounds(make_cluster):
     return cluster
 
 
-def test_leases_and_quotas_work_beside_a_member_that_knows_no_bounds(make_cluster):
-    cluster = start_before_bounds(make_cluster)
+def test_leases_and_quotas_work_beside_a_member_of_the_last_release(make_cluster):
+    cluster = start_last_release_cluster(make_cluster)
     new, _, old = cluster.nodes
     new.client.put(b"q/old", b"v")
     raftkvctl([new], "quota", "set", "q/", "--keys=1")
@@ -207,7 +207,7 @@ def test_leases_and_quotas_work_beside_a_member_that_knows_no_bounds(make_cluste
 
 
 def test_the_last_older_member_is_healed_while_leases_end(make_cluster):
-    cluster = start_before_bounds(make_cluster)
+    cluster = start_last_release_cluster(make_cluster)
     new, _, old = cluster.nodes
     for node in cluster.others(old):
         node.stop()

@@ -138,7 +138,9 @@ TEST_F(QuotaApplierTest, AReplayInOtherBatchesRefusesTheSameWrites) {
     if (random() % 20 != 0) continue;
     for (const ApplyResult& result : node_.ApplyPending())
       refused += result.status.reason() == Reason::kQuotaExceeded ? 1 : 0;
-    if (step < 700) ASSERT_TRUE(node_.engine().FlushKv().ok());
+    if (step < 700) {
+      ASSERT_TRUE(node_.engine().FlushKv().ok());
+    }
   }
   node_.ApplyPending();
   EXPECT_GT(refused, 100);
