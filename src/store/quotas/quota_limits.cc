@@ -1,7 +1,5 @@
 #include "store/quotas/quota_limits.h"
 
-#include <format>
-
 #include "common/errors/wire_texts.h"
 #include "store/records/mvcc.h"
 
@@ -25,16 +23,15 @@ Status ErrQuotaExceeded(const raftkvpb::Quota& quota, KeysAndBytes use, KeysAndB
   const QuotaLimit limit = is_for_keys ? QuotaLimit::OnKeys(quota) : QuotaLimit::OnBytes(quota);
   const bool is_full = limit.IsWithinMargin(is_for_keys ? use.keys : use.bytes);
   return {Code::kResourceExhausted,
-          std::format("{}: {} {} (its limit on {} is {}); delete keys there, or raise it with "
-                      "'raftkvctl quota set'",
-                      TextOfReason(Reason::kQuotaExceeded), QuotaName(quota),
-                      is_full ? "is full" : "has no room for this write",
-                      is_for_keys ? "keys" : "bytes", limit.most().value_or(0)),
+          std::string(TextOfReason(Reason::kQuotaExceeded)) + ": " + QuotaName(quota) +
+              (is_full ? " is full" : " has no room for this write") + " (its limit on " +
+              (is_for_keys ? "keys" : "bytes") + " is " + std::to_string(limit.most().value_or(0)) +
+              "); delete keys there, or raise it with 'raftkvctl quota set'",
           Reason::kQuotaExceeded};
 }
 
 std::string QuotaName(const raftkvpb::Quota& quota) {
-  return std::format("the quota on prefix \"{}\"", Printable(quota.prefix()));
+  return "the quota on prefix \"" + Printable(quota.prefix()) + "\"";
 }
 
 }  // namespace raftkv::store
