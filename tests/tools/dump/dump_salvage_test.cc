@@ -67,6 +67,18 @@ class DumpSalvageTest : public DumpTest {
     bool has_auth = false;  // authentication is on
   };
 
+  // Puts "k" twice under a quota, and damages the first put in the log.
+  void LoseAPutBeforeAnUpdate(uint64_t keys_max) {
+    MakeNode();
+    node_->Append({QuotaOf(keys_max, Put(10, 2, "", ""))}, {Term(2), NodeId(0xa2), Index(9)});
+    const std::string wal = NewestWal();
+    const uint64_t before = LogBytes(wal);
+    node_->Append({Put(11, 2, "k", "lost")}, {Term(2), NodeId(0xa2), Index(9)});
+    node_->Append({UnderQuota(Put(12, 2, "k", "kept"))}, {Term(2), NodeId(0xa2), Index(12)});
+    Crash();
+    FlipByte(wal, static_cast<off_t>(before + 30), 4);
+  }
+
   // Also: the directory is as it was, and a node starts on what was made.
   Result Salvage() {
     const auto before = Snapshot(directory_);
@@ -458,28 +470,14 @@ TEST_F(DumpSalvageTest, AWriteThatExceededItsQuotaStaysWithoutEffect) {
 }
 
 TEST_F(DumpSalvageTest, AnUpdateOfALostKeyIsNotDroppedForItsQuota) {
-  MakeNode();
-  node_->Append({QuotaOf(0, Put(10, 2, "", ""))}, {Term(2), NodeId(0xa2), Index(9)});
-  const std::string wal = NewestWal();
-  const uint64_t before = LogBytes(wal);
-  node_->Append({Put(11, 2, "k", "lost")}, {Term(2), NodeId(0xa2), Index(9)});
-  node_->Append({UnderQuota(Put(12, 2, "k", "kept"))}, {Term(2), NodeId(0xa2), Index(12)});
-  Crash();
-  FlipByte(wal, static_cast<off_t>(before + 30), 4);
+  LoseAPutBeforeAnUpdate(/*keys_max=*/0);
   Result result = Salvage();
   EXPECT_EQ(result.keys["k"], "kept") << result.text;
   EXPECT_THAT(result.problems, testing::Contains(HasSubstr("whether it fitted a quota")));
 }
 
 TEST_F(DumpSalvageTest, ALostWriteSpoilsNoLaterOnesUnderARoomyQuota) {
-  MakeNode();
-  node_->Append({QuotaOf(1000, Put(10, 2, "", ""))}, {Term(2), NodeId(0xa2), Index(9)});
-  const std::string wal = NewestWal();
-  const uint64_t before = LogBytes(wal);
-  node_->Append({Put(11, 2, "k", "lost")}, {Term(2), NodeId(0xa2), Index(9)});
-  node_->Append({UnderQuota(Put(12, 2, "k", "kept"))}, {Term(2), NodeId(0xa2), Index(12)});
-  Crash();
-  FlipByte(wal, static_cast<off_t>(before + 30), 4);
+  LoseAPutBeforeAnUpdate(/*keys_max=*/1000);
   Result result = Salvage();
   EXPECT_EQ(result.keys["k"], "kept") << result.text;
   EXPECT_THAT(result.text, HasSubstr("if the quota was in fact full"));
