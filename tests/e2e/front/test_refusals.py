@@ -119,7 +119,8 @@ def test_a_sessions_retry_gets_its_lease_although_the_store_is_full(make_cluster
                            session=("holder", sequence))
 
     first = grant(1)
-    client.invoke("Maintenance/Alarm", action="ACTIVATE", alarm="NOSPACE", memberID=first.header.member_id)
+    # The node would soon lower an alarm of its own, because its disk has room.
+    client.invoke("Maintenance/Alarm", action="ACTIVATE", alarm="NOSPACE", memberID=1)
     assert grant(1).ID == first.ID
     assert "database space exceeded" in error_of(grant, 2)[1]
 
