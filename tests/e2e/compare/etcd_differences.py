@@ -179,6 +179,8 @@ DIFFERENCES = (
     Difference("raftkv checks the login before the arguments",
                ("Cluster/", "Election/Proclaim", "Election/Resign", "Auth/UserGet"),
                is_not_sent=_refused("user name is empty")),
+    Difference("raftkv checks the login before the arguments", ("Lock/Unlock",),
+               is_not_sent=lambda sent, ours: "user name is empty" in ours.text and not sent.fields.get("key")),
     Difference("and permissions before the size of a request or the URLs of a new member",
                ("KV/Put", "Cluster/MemberAdd"), is_not_sent=_is_refused_twice),
     Difference("A range that ends before it begins", ("Watch/",), reduce=_reversed_watch),
