@@ -40,8 +40,7 @@ class Clients:
         self.lost_leases: list[Call] = []  # from the last renewal to the loss
         self.watch_ended_at: float | None = None
         self.late_s = 0.0  # how much too late a call has begun
-        # A member that is cut off sends away only etcd's Go client, which is sure to try again.
-        self._client = Client(address, options=[("grpc.primary_user_agent", "grpc-go/1.60.0")])
+        self._client = Client(address)
         self._stopped = threading.Event()
         kv, draw = rpc.KVStub(self._client.channel), random.Random(phase)
 

@@ -8,7 +8,7 @@ from harness.cluster import STEADY, Cluster
 
 
 def test_no_write_fails_with_a_learner_among_the_endpoints():
-    with Cluster(1, **STEADY, etcd_version="3.6.0") as cluster:
+    with Cluster(1, **STEADY) as cluster:
         voter, = cluster.start().nodes
         learner = cluster.prepare_node("n2")
         voter.client.member_add(learner.peer_url, learner=True)
@@ -18,4 +18,4 @@ def test_no_write_fails_with_a_learner_among_the_endpoints():
             said = kubernetes.start().kubectl("create", "--validate=false", "-f-", stdin="".join(map(json.dumps, maps)))
         assert said.count("created") == 20
         assert [line for line in learner.http_get("/metrics")[1].decode().splitlines()
-                if 'grpc_method="Txn"' in line and "Unavailable" in line and not line.endswith(" 0")]
+                if 'grpc_method="Txn"' in line and "FailedPrecondition" in line and not line.endswith(" 0")]

@@ -54,7 +54,7 @@ void KvApi::Range(etcdserverpb::RangeRequest request, const RequestContext& cont
   if (shared->range_end().empty()) {
     reading.read = [this, shared] { return store_->Range(*shared); };
     reading.read_at_once = [this, shared] { return store_->GetInMemory(*shared); };
-    if (!context.library.is_grpc) {
+    if (!context.is_grpc) {
       done = [this, holder = context.holder(), done = std::move(done)](
                  Status status, Large<etcdserverpb::RangeResponse>&& found) {
         if (status.ok() && !found.fields.kvs().empty())

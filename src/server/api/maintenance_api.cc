@@ -6,7 +6,6 @@
 #include "common/etcd_errors.h"
 #include "common/events/events.h"
 #include "server/admission/field_checks.h"
-#include "server/config/etcd_version.h"
 #include "store/engine/state_size.h"
 
 namespace raftkv::server {
@@ -38,11 +37,11 @@ void MaintenanceApi::MeasureSize() const {
   db_bytes_in_use_ = size.BytesInUse();
 }
 
-etcdserverpb::StatusResponse MaintenanceApi::NodeStatus(int client_minor) const {
+etcdserverpb::StatusResponse MaintenanceApi::NodeStatus() const {
   const RaftStatus raft = parts_.raft_loop->status();
   etcdserverpb::StatusResponse response;
   parts_.path->FillCurrentHeader(response.mutable_header());
-  response.set_version(EtcdVersion(parts_.etcd_version, client_minor));
+  response.set_version(parts_.etcd_version);
   response.set_storageversion(StorageVersion(response.version()));
   response.mutable_downgradeinfo();  // etcd sends it even if there is no downgrade
   const Health verdict = health();
@@ -65,12 +64,12 @@ etcdserverpb::StatusResponse MaintenanceApi::NodeStatus(int client_minor) const 
   return response;
 }
 
-void MaintenanceApi::Status(etcdserverpb::StatusRequest /*request*/, const RequestContext& context,
+void MaintenanceApi::Status(etcdserverpb::StatusRequest /*request*/,
+                            const RequestContext& /*context*/,
                             Done<etcdserverpb::StatusResponse> done) {
   // It looks at the files on disk.
-  StatusThreads()->Post([this, minor = context.library.etcd_minor, done = std::move(done)] {
-    done(raftkv::Status::Ok(), NodeStatus(minor));
-  });
+  StatusThreads()->Post(
+      [this, done = std::move(done)] { done(raftkv::Status::Ok(), NodeStatus()); });
 }
 
 void MaintenanceApi::Alarm(etcdserverpb::AlarmRequest request, const RequestContext& context,
@@ -197,7 +196,7 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
             "them again; take the backup from another member"};
   }
   etcdserverpb::SnapshotResponse response;
-  response.set_version(StorageVersion(EtcdVersion(parts_.etcd_version)));
+  response.set_version(StorageVersion(parts_.etcd_version));
   response.set_resumable(request.resumable() && !request.etcd_format());
   if (!parts_.path->CheckReadable().ok()) {
     response.set_warning("this member has the alarm CORRUPT, so its data may be wrong");

@@ -38,7 +38,7 @@ class MaintenanceApi {
     WorkerPool* readers = nullptr;
     WorkerPool* background = nullptr;  // for hashes of everything
     WorkerPool* admin = nullptr;       // for work that a slow client or disk can hold up
-    std::string etcd_version;          // the flag
+    std::string etcd_version;
   };
   // Keeps the parts, which must outlive this object. Ready() waits for `ready_timeout` at most.
   MaintenanceApi(const Parts& parts, MaintenanceWork work, std::chrono::milliseconds ready_timeout);
@@ -83,7 +83,7 @@ class MaintenanceApi {
   bool ServesClients() const { return parts_.raft_loop->serves_clients(); }
 
   // Returns the answer to Status. May wait for the disk, unless that is known to hang.
-  etcdserverpb::StatusResponse NodeStatus(int client_minor = 0) const;
+  etcdserverpb::StatusResponse NodeStatus() const;
   bool has_leader() const { return parts_.raft_loop->has_leader(); }
   bool is_behind() const { return parts_.raft_loop->status().apply_lag.count() > 0; }
   Health health() const { return parts_.raft_loop->HealthFromOutside(); }

@@ -45,7 +45,7 @@ struct ReadOrigin {
 
   static ReadOrigin Of(const RequestContext& context) {
     return {context.holder(), context.client_left, context.paging.continues, context.trace,
-            context.library.is_grpc};
+            context.is_grpc};
   }
   bool has_left() const {
     return client_left != nullptr && client_left->load(std::memory_order_relaxed);

@@ -17,9 +17,8 @@ constexpr size_t kAnswersMax = 1000;
 
 }  // namespace
 
-// Answers the requests in the order in which they came, except for etcd's Go client. That one renews
-// all its leases on one stream and matches responses by their ids, so a renewal that must wait does
-// not hold up the others. Thread-safe. LeaseApi keeps the object alive while the call lasts.
+// Answers the requests in the order in which they came. Thread-safe. LeaseApi keeps the object alive
+// while the call lasts.
 class LeaseApi::RenewalStream final : public StreamCall::Handler,
                                       public std::enable_shared_from_this<RenewalStream> {
  public:
@@ -79,9 +78,7 @@ class LeaseApi::RenewalStream final : public StreamCall::Handler,
     api_->Renew(spec_, context_, renewal.id,
                 std::bind_front(&RenewalStream::OnRenewed, shared_from_this(), renewal));
     // The stream may be newer than the verdict, or the lease thread may have got stuck since.
-    const Health health = api_->parts_.path->health();
-    if (health.is_stuck() || (health.misses_changes() && context_.library.is_go))
-      api_->EndUnservableStreams();
+    if (api_->parts_.path->health().misses_changes()) api_->EndUnservableStreams();
     ReadNext();
   }
 
@@ -89,13 +86,12 @@ class LeaseApi::RenewalStream final : public StreamCall::Handler,
     if (standing.ok()) api_->parts_.recorder->NoteLeaseUser(request.id, SenderOf(context_));
     std::lock_guard lock(mutex_);
     if (finished_) return;
-    const uint64_t number = keeps_order_ ? request.number : renewed_;
     ++renewed_;
     if (is_cancelled_) return FinishIfAbandoned();
     // An error that another member may not have is passed on at once, so that no lease ends meanwhile.
     if (!standing.ok() && !IsRefusedByRights(standing.status()))
       return FinishOnce(standing.status());
-    Answer& answer = answers_[number - first_];
+    Answer& answer = answers_[request.number - first_];
     answer.response.mutable_header()->set_revision(request.revision);
     answer.response.set_id(request.id);
     if (standing.ok()) answer.response.set_ttl(standing->ttl_s);
@@ -169,8 +165,6 @@ class LeaseApi::RenewalStream final : public StreamCall::Handler,
   const std::shared_ptr<Room> room_ = api_->room_;
   const MemoryBudget* const memory_ = api_->parts_.path->admission()->memory();
   const std::shared_ptr<ClientCounts> counts_ = api_->parts_.recorder->CountsOf(SenderOf(context_));
-  // Of the programs that use gRPC for Go, only etcd's client sends its version.
-  const bool keeps_order_ = !context_.library.is_go || context_.library.etcd_minor == 0;
 
   std::mutex mutex_;
   std::deque<Answer> answers_;  // to requests that were read
@@ -263,10 +257,8 @@ void LeaseApi::EndUnservableStreams() {
   if (const Status status = CheckRenewalsWork(); !status.ok()) {
     for (const auto& stream : Streams()) stream->End(status);
   } else if (const Health health = parts_.path->health(); health.state == HealthState::kCutOff) {
-    for (const auto& stream : Streams()) {
-      if (stream->context().requires_leader) stream->End(ErrNoLeader());
-      if (stream->context().library.is_go) stream->End(ErrorFor(health));
-    }
+    for (const auto& stream : Streams())
+      stream->End(stream->context().requires_leader ? ErrNoLeader() : ErrorFor(health));
   }
 }
 

@@ -38,13 +38,6 @@ struct Requester {
   }
 };
 
-// Says which library a client uses, because they retry after different errors.
-struct ClientLibrary {
-  bool is_grpc = false;  // not HTTP, and not a call that one service makes to another
-  bool is_go = false;    // gRPC for Go, as in etcd's client, which tries other members by itself
-  int etcd_minor = 0;    // 7 for etcd's Go client 3.7; 0 if the client does not say
-};
-
 // Is set for a Range that reads one page of a larger range.
 struct Paging {
   size_t bytes = 0;        // the response ends at this size; 0: never
@@ -59,7 +52,7 @@ enum class QueueStep : uint8_t {
 };
 
 struct RequestContext : Requester {
-  ClientLibrary library;
+  bool is_grpc = false;  // not HTTP, and not a call that one service makes to another
   // Makes a retried write safe (store/tables/session_table.h). Absent: a retry is a new write.
   store::SessionRef session;
   // Whether another member has forwarded this request. If so, it is not forwarded again.

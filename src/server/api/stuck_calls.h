@@ -1,4 +1,4 @@
-// Says which calls a stuck member still serves, and how it refuses the others.
+// Says which calls a member still serves while it is stuck or cut off, and how it refuses the others.
 #pragma once
 
 #include <concepts>
@@ -13,11 +13,8 @@ namespace raftkv::server {
 template <typename Request, typename... Requests>
 constexpr bool kIsOneOf = (std::same_as<Request, Requests> || ...);
 
-// A member that is cut off can't tell whether others serve. So it sends away only the clients that
-// keep trying, and lets the rest wait for a leader.
 inline bool SendsAway(Health health, const RequestContext& context) {
-  if (context.queue_step == QueueStep::kLeave) return false;
-  return health.is_stuck() || (health.state == HealthState::kCutOff && context.library.is_go);
+  return health.misses_changes() && context.queue_step != QueueStep::kLeave;
 }
 
 // Returns whether a request is answered from the member's own data, however old that is.
@@ -44,7 +41,7 @@ bool IsServedWhileStuck(const Request& request, Health health) {
 // Use it only for a call of which nothing was done. etcd's Go client sends a read to the next member
 // after any UNAVAILABLE, but a write only after this exact text, which to it means "never sent".
 inline Status RefusalWhileStuck(Health health, bool changes, const RequestContext& context) {
-  if (!changes || !context.library.is_grpc) return ErrorFor(health);
+  if (!changes || !context.is_grpc) return ErrorFor(health);
   return {Code::kUnavailable, "there is no connection available"};
 }
 

@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <utility>
 
@@ -13,7 +14,6 @@
 #include "server/config/config_file.h"
 #include "server/config/environment.h"
 #include "server/config/etcd_flags.h"
-#include "server/config/etcd_version.h"
 #include "server/config/flag_topics.h"
 #include "server/config/log_flags.h"
 #include "server/config/memory_defaults.h"
@@ -36,25 +36,23 @@ struct RawOptions {
 };
 
 std::string CheckEtcdVersion(const std::string& text) {
-  const int minor = EtcdMinorOf(text);
-  const bool is_valid = minor >= 4 && minor <= 7 && text.size() > 4 && text.size() < 8 &&
-                        text[3] == '.' && (text[4] != '0' || text.size() == 5) &&
-                        text.find_first_not_of("0123456789", 4) == std::string::npos;
-  if (is_valid || text.empty()) return "";
+  const std::string_view release = std::string_view(text).substr(0, 4);
+  const auto patch = ParseInteger<uint8_t>(text.substr(release.size()));
+  const bool is_known = std::ranges::contains(std::array{"3.4.", "3.5.", "3.6.", "3.7."}, release);
+  if (is_known && patch && text == std::string(release) + std::to_string(*patch)) return "";
   return "'" + text + "' is no release of etcd 3.4 to 3.7; write it like 3.6.0";
 }
 
 // Scripts that call the program etcd look for etcd's first line.
 std::string VersionText(const std::filesystem::path& program) {
   const std::string own = "raftkvd " + Version() + "\n";
-  return program.filename() == "etcd" ? "etcd Version: " + EtcdVersion("") + "\n" + own : own;
+  return program.filename() == "etcd" ? "etcd Version: " + ServerOptions().etcd_version + "\n" + own
+                                      : own;
 }
 
 void DefineFlags(CLI::App* app, ServerOptions* o, RawOptions* raw) {
-  app->add_option(
-         "--etcd-version", o->etcd_version,
-         "Version of etcd to report, such as 3.6.0, for tools that require a certain version "
-         "(default: 3.5.13, or a later one for Go clients that would refuse 3.5.13)")
+  app->add_option("--etcd-version", o->etcd_version,
+                  "Version of etcd to report, for tools that require a certain version")
       ->check(CLI::Validator(CheckEtcdVersion, ""));
   app->add_option("--host-whitelist", raw->host_whitelist,
                   "Additional host names to accept in the Host header of HTTP requests (a,b,...); "

@@ -91,8 +91,8 @@ struct ServerOptions {
   bool client_auto_tls = false;
   bool peer_auto_tls = false;
   uint32_t self_signed_years = 1;
-  bool skips_peer_hosts = false;  // the certificate of a member that calls may be for any host
-  std::string etcd_version;       // empty: see etcd_version.h
+  bool skips_peer_hosts = false;       // the certificate of a member that calls may be for any host
+  std::string etcd_version = "3.6.0";  // the oldest that etcd's Go client 3.7 accepts
   bool serves_gateway = true;
   std::vector<std::string> cipher_suites;   // for TLS 1.2, by IANA's names; empty: the usual ones
   std::vector<std::string> host_whitelist;  // more host names that HTTP requests may use

@@ -8,7 +8,6 @@
 
 #include "rpc/server.h"
 #include "server/api/methods.h"
-#include "server/config/etcd_version.h"
 #include "server/net/rpc_status.h"
 
 namespace raftkv::server {
@@ -21,7 +20,6 @@ struct CallFields {
   std::optional<std::chrono::nanoseconds> timeout;
   bool has_malformed_timeout = false;
   bool requires_leader = false;
-  ClientLibrary library{.is_grpc = true};
 
   // Takes a header field of the call, and ignores those that it does not know.
   void Read(std::string_view name, std::string_view value) {
@@ -32,10 +30,6 @@ struct CallFields {
     if (name == "grpc-timeout") {
       timeout = ParseTimeout(value);
       if (!timeout) has_malformed_timeout = true;
-    } else if (name == "user-agent") {
-      library.is_go = value.contains("grpc-go/");
-    } else if (name == "client-api-version") {
-      library.etcd_minor = EtcdMinorOf(value);
     } else if (name == "hasleader") {
       requires_leader = value == "true";
     } else if (name == "token") {
@@ -71,7 +65,7 @@ struct CallFields {
   // Sets what the method needs to know of the call besides the request.
   Status ReadContext(const Method& method, RequestContext* context) const {
     context->requires_leader = requires_leader;
-    context->library = library;
+    context->is_grpc = true;
     if (!IsFrequent(method.kind) && timeout) {
       context->deadline = std::chrono::system_clock::now() + *timeout;
     }
@@ -83,8 +77,7 @@ struct CallFields {
 
 void FinishStream(const Status& status, auto* stream) {
   if (status.ok()) return stream->Finish(rpc::kOkCode);
-  const Code code = CodeForClient(status, stream->fields().library.etcd_minor);
-  stream->Finish(ToGrpcCode(code), status.message(), {{kOutcomeMeta, OutcomeOf(status)}});
+  stream->Finish(ToGrpcCode(status.code()), status.message(), {{kOutcomeMeta, OutcomeOf(status)}});
 }
 
 }  // namespace raftkv::server

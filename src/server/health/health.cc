@@ -18,7 +18,7 @@ constexpr HealthWords kStateWords[] = {
     {"degraded", "It keeps its clients, because they would be no better off at another member."},
     {"slow", "It still serves, but is not ready and lets others lead until it has recovered."},
     {"stuck", "It sends its clients to other members until it has recovered."},
-    {"cut_off", "Its clients wait for a leader."},
+    {"cut_off", "It sends its clients to other members until it hears a majority."},
 };
 constexpr HealthWords kCauseWords[] = {
     {"none", ""},

@@ -9,7 +9,6 @@
 #include "common/etcd_errors.h"
 #include "common/log.h"
 #include "common/log_pause.h"
-#include "server/config/etcd_version.h"
 #include "server/http/gateway/messages.h"
 #include "server/http/health.h"
 #include "server/http/http_json.h"
@@ -338,7 +337,7 @@ class ApiHandler : public HttpHandler {
     AddHealthRoutes(&library_, api, metrics);
     if (serves_ == Serves::kHealthOnly) return;
     library_.Options(R"([\s\S]*)", [](const httplib::Request&, httplib::Response&) {});
-    AddStatusRoutes(&library_, EtcdVersion(options.etcd_version));
+    AddStatusRoutes(&library_, options.etcd_version);
     AddWebPageRoutes(&library_);
     AddKeyRoutes(&library_, api);
   }

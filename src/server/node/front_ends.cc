@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "common/log.h"
-#include "server/config/etcd_version.h"
 #include "server/metrics/part_metrics.h"
 #include "server/node/relayed_call.h"
 #include "server/peer/peer_hash.h"
@@ -53,7 +52,7 @@ void FrontEnds::Measure(Scrape* out) {
   api_->calls().Collect(out);
   api_->refusal_log().Collect(out);
   bytes_from_peers_.Collect(out);
-  const std::string version = EtcdVersion(options_.etcd_version);
+  const std::string& version = options_.etcd_version;
   out->SetGauge("etcd_server_version", "1, with the version of etcd's API", 1,
                 {{"server_version", version}});
   out->SetGauge("etcd_cluster_version", "1, with the first two numbers of that version", 1,

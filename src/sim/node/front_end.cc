@@ -118,7 +118,7 @@ std::shared_ptr<server::ClientConnection> FrontEnd::ConnectionOf(const ClientCal
 server::RequestContext FrontEnd::ContextOf(const ClientCall& call) {
   server::RequestContext context;
   context.client = ConnectionOf(call);
-  context.library.is_grpc = true;
+  context.is_grpc = true;
   context.session = call.session;
   context.credentials.address = HostOf(NumberOf(call), clients_) + ":1";
   const std::shared_ptr<const store::AuthState> rights = store_->auth();

@@ -37,6 +37,12 @@ const tls::CertificateFiles* CertificatesOf(const ClientOptions& options) {
   return options.certificates ? options.certificates.get() : tls::CertificateFiles::None();
 }
 
+// Since etcd 3.6, a learner refuses with a code that otherwise means that no member would serve the call.
+grpc::StatusCode CodeOf(const grpc::Status& status) {
+  const bool is_learner = ReasonOfText(status.error_message()) == Reason::kLearnerUnsupported;
+  return is_learner ? grpc::StatusCode::UNAVAILABLE : status.error_code();
+}
+
 std::string Describe(const grpc::Status& status) {
   if (status.error_message().empty() && status.error_code() == grpc::StatusCode::UNIMPLEMENTED) {
     return "the server does not have this call; check that the endpoint is a client port, and not "
@@ -160,16 +166,16 @@ CallResult Client::Retry(CallKind kind, const std::vector<std::string>& endpoint
       }
       grpc::Status status = Identify(channel, attempt_deadline, &context);
       if (!status.ok()) {
-        verdict = policy.OnLoginFailed(status.error_code());
+        verdict = policy.OnLoginFailed(CodeOf(status));
       } else {
         status = rpc(channel, &context, attempt_deadline);
         if (!has_new_login && NeedsNewLogin(status)) {
           has_new_login = true;
           continue;
         }
-        verdict = policy.OnStatus(status.error_code(), status.error_message());
+        verdict = policy.OnStatus(CodeOf(status), status.error_message());
       }
-      result.code = status.error_code();
+      result.code = CodeOf(status);
       result.error = Describe(status);
       unreachable.clear();
     }
@@ -209,7 +215,7 @@ CallResult Client::Stream(const std::string& endpoint, const Rpc& rpc) {
     status = rpc(channel, &context);
     if (!NeedsNewLogin(status)) break;
   }
-  result.code = status.error_code();
+  result.code = CodeOf(status);
   if (status.ok()) {
     result.verdict = Verdict::kDone;
   } else {

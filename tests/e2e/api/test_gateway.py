@@ -257,7 +257,7 @@ def test_maintenance(cluster, node, key):
 def test_the_maintenance_fields_of_etcd_3_6(node, key):
     first, second = (get(node, "/v3/kv/put", {"key": key})["header"]["revision"] for _ in range(2))
     status = get(node, "/v3/maintenance/status")
-    assert (status["version"], status["storageVersion"], status["downgradeInfo"]) == ("3.5.13", "3.5.0", {})
+    assert (status["version"], status["storageVersion"], status["downgradeInfo"]) == ("3.6.0", "3.6.0", {})
     assert get(node, "/v3/maintenance/hashkv", {"revision": first})["hash_revision"] == first
     newest = get(node, "/v3/maintenance/hashkv")
     assert int(second) <= int(newest["hash_revision"]) <= int(newest["header"]["revision"])

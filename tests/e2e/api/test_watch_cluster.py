@@ -228,7 +228,7 @@ def test_a_learner_serves_no_watches(make_cluster):
     learner.start().wait_ready()
     with WatchStream(learner.client) as stream:
         stream.send_create(b"k")
-        assert end_of(stream) == (grpc.StatusCode.UNAVAILABLE,
+        assert end_of(stream) == (grpc.StatusCode.FAILED_PRECONDITION,
                                   "etcdserver: rpc not supported for learner")
 
 

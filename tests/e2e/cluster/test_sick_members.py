@@ -251,17 +251,19 @@ def test_a_lock_outlasts_a_pause_of_its_members_disk(start, pause_begins):
     assert [waiter.result().key] == [kv.key for kv in leader.client.prefix(b"l/").kvs]
 
 
-def test_a_member_that_is_cut_off_sends_away_only_clients_that_keep_trying(start):
+def test_a_member_that_is_cut_off_sends_every_client_away(start):
     cluster = start()
     node = cluster.follower()
-    with node.connect(options=[("grpc.primary_user_agent", "grpc-go/1.60.0")]) as go:
-        lease = Leases(go).grant(600).ID
-        for other in cluster.others(node):
-            other.kill()
-        node.wait_for_log("health state=cut_off")
-        assert "does not hear a majority" in error_of(Leases(go).keep_alive, lease)[1]
-        assert error_of(go.put, b"k", b"v") == (UNAVAILABLE, "there is no connection available")
-    assert error_of(node.client.put, b"k", b"v", timeout_s=0.3)[0] == grpc.StatusCode.DEADLINE_EXCEEDED
+    lease = Leases(node.client).grant(600).ID
+    for other in cluster.others(node):
+        other.kill()
+    node.wait_for_log("health state=cut_off")
+    for user_agent in ("grpc-go/1.60.0", "python"):
+        with node.connect(options=[("grpc.primary_user_agent", user_agent)]) as client:
+            assert "does not hear a majority" in error_of(Leases(client).keep_alive, lease)[1]
+            assert error_of(client.put, b"k", b"v") == (UNAVAILABLE, "there is no connection available")
+    status, body = node.http_get("/v1/kv/k")
+    assert status == 503 and b"does not hear a majority" in body
     assert b"RAFT NO LEADER" in node.http_get("/health")[1]
 
 

@@ -27,15 +27,14 @@ def run(*command, **options):
     return subprocess.run(command, capture_output=True, text=True, timeout=60, **options)
 
 
-@pytest.mark.parametrize("own, told", [("3.5", "3.5.13"), ("3.6", "3.5.13"), ("3.7", "3.6.0"), ("3.8", "3.7.0"),
-                                       ("3.12", "3.7.0"), ("unknown", "3.5.13"), ("3.", "3.5.13")])
-def test_a_go_client_is_told_a_version_that_it_accepts(node, own, told):
-    assert as_go_client(node, own).invoke("Maintenance/Status").version == told
+@pytest.mark.parametrize("own", ["3.5", "3.6", "3.7", "3.8", "unknown"])
+def test_every_client_is_told_the_same_version(node, own):
+    assert as_go_client(node, own).invoke("Maintenance/Status").version == "3.6.0"
 
 
 def test_a_flag_sets_the_version_for_all(make_cluster):
     node = make_cluster(1).nodes[0]
-    for wrong in ("3.6", "v3.6.0", "3.9.0", "3.6.x"):
+    for wrong in ("3.6", "v3.6.0", "3.9.0", "3.6.x", "3.6.01", "3.6."):
         assert "write it like 3.6.0" in run(*node.command(etcd_version=wrong)).stderr
     node.start(etcd_version="3.6.5").wait_ready()
     status = as_go_client(node, "3.8").invoke("Maintenance/Status")
@@ -44,16 +43,20 @@ def test_a_flag_sets_the_version_for_all(make_cluster):
     assert b'etcd_server_version{server_version="3.6.5"} 1' in node.http_get("/metrics")[1]
 
 
-def test_a_learner_refuses_with_the_code_after_which_the_client_moves_on(make_cluster):
+def test_a_learner_refuses_every_client_as_etcd_does_and_raftkvctl_moves_on(make_cluster):
     cluster = make_cluster(1).start()
     learner = cluster.prepare_node("n2")
     cluster.nodes[0].client.member_add(learner.peer_url, learner=True)
     learner.start().wait_for_log("ready to serve client requests")
     assert "n2" in [member.name for member in learner.client.invoke("Cluster/MemberList").members]
-    for version, code in (("3.5", "UNAVAILABLE"), ("3.6", "FAILED_PRECONDITION"), ("3.7", "FAILED_PRECONDITION")):
+    for version in ("3.5", "3.6", "3.7"):
         for method in ("KV/Put", "KV/Range"):
             assert error_of(as_go_client(learner, version).invoke, method, key=b"k") == (
-                grpc.StatusCode[code], "etcdserver: rpc not supported for learner")
+                grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: rpc not supported for learner")
+    assert learner.http_get("/v1/kv/k")[0] == 503
+    endpoints = f"--endpoints={learner.address},{cluster.nodes[0].address}"
+    assert run(BIN_DIR / "raftkvctl", endpoints, "put", "k", "v").stdout == "OK\n"
+    assert run(BIN_DIR / "raftkvctl", endpoints, "get", "k").stdout == "k\nv\n"
 
 
 def test_a_new_voter_says_that_it_is_ready_only_when_it_serves(make_cluster):
@@ -103,7 +106,7 @@ def test_a_command_may_begin_with_a_programs_name():
     def entry_point(*words):
         return run(BIN_DIR / "raftkvd", *words, env={**os.environ, "PATH": str(BIN_DIR)})
 
-    assert entry_point("/usr/local/bin/etcd", "--version").stdout.startswith("etcd Version: 3.5.13\nraftkvd ")
+    assert entry_point("/usr/local/bin/etcd", "--version").stdout.startswith("etcd Version: 3.6.0\nraftkvd ")
     assert entry_point("raftkvctl", "version").stdout == run(BIN_DIR / "raftkvctl", "version").stdout
     for word, said in (("etcdutl", "can't run etcdutl"), ("sh", "is not a flag"), ("gateway", "keep etcd's")):
         refused = entry_point(word)

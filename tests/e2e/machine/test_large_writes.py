@@ -132,7 +132,7 @@ def test_leases_are_renewed_while_a_start_replays_a_large_revocation(make_cluste
     assert leases.ids() == [kept]
 
 
-def test_only_etcds_go_client_gets_renewals_ahead_of_one_that_waits(make_cluster):
+def test_a_renewal_that_waits_delays_later_responses_but_not_their_renewals(make_cluster):
     """A revocation with a session may turn out to be a repetition, so a renewal of that lease waits for it."""
     node, disk, kept = hang_in_revocation(make_cluster, (("raftkv-client", "c"), ("raftkv-sequence", "1")))
     with (node.connect(options=[("grpc.primary_user_agent", "grpc-go/1.60.0")]) as go,
@@ -140,11 +140,10 @@ def test_only_etcds_go_client_gets_renewals_ahead_of_one_that_waits(make_cluster
         for stream in (plain, etcds):
             stream.send(LEASE)
             stream.send(kept)
-        first = next(etcds.answers)
         wait_until(lambda: node.metric("raftkv_lease_renewals_total") == 2, "both streams have renewed the other lease")
         disk.heal()
-        assert [(each.ID, each.TTL) for each in (first, next(etcds.answers))] == [(kept, 600), (LEASE, 0)]
-        assert [(each.ID, each.TTL) for each in itertools.islice(plain.answers, 2)] == [(LEASE, 0), (kept, 600)]
+        for stream in (plain, etcds):
+            assert [(each.ID, each.TTL) for each in itertools.islice(stream.answers, 2)] == [(LEASE, 0), (kept, 600)]
 
 
 @pytest.mark.parametrize("has_manifest", [True, False])

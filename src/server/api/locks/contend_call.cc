@@ -42,7 +42,7 @@ etcdserverpb::WatchCreateRequest Deletion(const std::string& key, int64_t first_
 bool IsPassingQueueError(const Status& status) {
   if (status.reason() == Reason::kNoLeader || status.reason() == Reason::kStopped) return false;
   return status.code() == Code::kUnavailable || status.code() == Code::kOutcomeUnknown ||
-         status.code() == Code::kDropped;
+         status.code() == Code::kDropped || status.reason() == Reason::kLearnerUnsupported;
 }
 
 // Repeats the deletion until it is applied, or refused for good. That can take any time, so it is
@@ -212,7 +212,8 @@ void ContendCall::RetryOrGiveUp(const Status& status, bool may_pass, void (Conte
   const auto now = std::chrono::steady_clock::now();
   if (!health.misses_changes()) stuck_since_.reset();
   if (health.misses_changes() && !stuck_since_) stuck_since_ = now;
-  if ((!may_pass && !health.is_stuck()) || now - stuck_since_.value_or(now) >= kStuckWaitMax) {
+  if ((!may_pass && !health.misses_changes()) ||
+      now - stuck_since_.value_or(now) >= kStuckWaitMax) {
     return GiveUp(status);
   }
   is_delayed_ = true;

@@ -64,7 +64,7 @@ class RangeStreamCall final : public StreamCall::Handler {
     // The stream may last longer than its token is valid.
     gate_->Recognize(&call_->context);
     RequestContext context = ContextOnBehalfOf(call_->context);
-    context.library = call_->context.library;
+    context.is_grpc = call_->context.is_grpc;
     context.client_left = &client_left_;
     // Clients don't repeat a stream by themselves, so only its first scan may be refused.
     context.paging.continues = has_scanned_;
