@@ -5,7 +5,7 @@ if(RAFTKV_CONDA)
 endif()
 find_package(PkgConfig REQUIRED)
 include(StaticLibraries)
-set(Protobuf_USE_STATIC_LIBS ${RAFTKV_FAST})
+set(Protobuf_USE_STATIC_LIBS ${RAFTKV_STATIC})
 if(RAFTKV_CONDA)
   enable_language(C)  # for wslay
   find_package(Protobuf CONFIG REQUIRED)  # CMake's own module does not know that it needs Abseil
@@ -37,11 +37,14 @@ if(NOT RAFTKV_SANITIZE)
 endif()
 
 add_library(raftkv_rocksdb INTERFACE)
-if(RAFTKV_FAST)
+if(RAFTKV_STATIC)
   raftkv_prefer_archives(gRPC::grpc++)
+  get_target_property(rocksdb_archive RocksDB::rocksdb LOCATION)
+  if(RAFTKV_FAST)
+    set(rocksdb_archive ${CMAKE_SOURCE_DIR}/build/rocksdb/librocksdb.a)
+  endif()
   target_link_libraries(raftkv_rocksdb INTERFACE
-    ${CMAKE_SOURCE_DIR}/build/rocksdb/librocksdb.a
-    Snappy::snappy ZLIB::ZLIB bz2 lz4::lz4 zstd::zstd Threads::Threads)
+    ${rocksdb_archive} Snappy::snappy ZLIB::ZLIB bz2 lz4::lz4 zstd::zstd Threads::Threads)
 else()
   target_link_libraries(raftkv_rocksdb INTERFACE RocksDB::rocksdb-shared)
 endif()

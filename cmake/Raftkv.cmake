@@ -113,15 +113,20 @@ function(raftkv_tier tier)
   endif()
 endfunction()
 
-# raftkv_test(name SOURCES a.cc ... [DEPENDS other ...] [TIMEOUT seconds]): a GoogleTest program, with
+# raftkv_test(name [OPTIMIZED] SOURCES a.cc ... [DEPENDS other ...] [TIMEOUT seconds]): a GoogleTest program, with
 # its name as the label of its tests. Its files are compiled as one, so their private names must differ.
 # Each program costs 6 s to compile in each build, so add a file to an existing one where you can.
 # A TIMEOUT marks a slow program: its tests start first, one by one.
+# OPTIMIZED is for one that computes for minutes. The linker takes the first copy of each template, which is
+# the test's, so an unoptimized test also slows the libraries.
 # Its tests are in `make test`, except those that match the GoogleTest patterns after E2E or PERF.
 function(raftkv_test name)
-  cmake_parse_arguments(ARG "" "TIMEOUT" "SOURCES;DEPENDS;E2E;PERF" ${ARGN})
+  cmake_parse_arguments(ARG "OPTIMIZED" "TIMEOUT" "SOURCES;DEPENDS;E2E;PERF" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_compile_options(${name} PRIVATE ${RAFTKV_TEST_CODE})
+  if(ARG_OPTIMIZED)
+    target_compile_options(${name} PRIVATE -O1)
+  endif()
   set_target_properties(${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${RAFTKV_FILES_PER_UNIT})
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS} raftkv_options source_path GTest::gmock GTest::gtest_main)
   target_include_directories(${name} PRIVATE ${CMAKE_SOURCE_DIR}/tests)

@@ -1,10 +1,13 @@
-# The preset `fast`: RocksDB from scripts/build-rocksdb, and gRPC, protobuf and Abseil linked
-# statically, which saves a fifth of the processor time that a request takes (docs/internals/architecture.md).
-# Debian's packages have the archives. OpenSSL stays shared, so that it gets security updates.
-option(RAFTKV_FAST "Link RocksDB without assertions, and gRPC statically" OFF)
+# The preset `fast` has a RocksDB of its own (scripts/build-rocksdb).
+option(RAFTKV_FAST "Link RocksDB without assertions" OFF)
 
-# The packages and the image carry the licences of these (packaging/CMakeLists.txt).
-if(RAFTKV_FAST)
+# RocksDB, gRPC, protobuf and Abseil are linked statically. That saves a fifth of the processor time that a request
+# takes, and two thirds of a program's start. OpenSSL stays shared, so that it gets security updates.
+# conda-forge has no archives, and ThreadSanitizer's suppressions name shared libraries.
+set(RAFTKV_STATIC OFF)
+if(NOT RAFTKV_CONDA AND NOT RAFTKV_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
+  set(RAFTKV_STATIC ON)
+  # The packages and the image carry the licences of these (packaging/CMakeLists.txt).
   set(RAFTKV_STATIC_PACKAGES librocksdb-dev libgrpc++-dev libgrpc-dev libprotobuf-dev libabsl-dev)
 endif()
 

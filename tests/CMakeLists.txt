@@ -16,7 +16,7 @@ add_dependencies(main_tier raftkvd raftkvctl raftkv-dump raftkv-check raftkv-ben
 
 raftkv_library(source_path SOURCES common/source_path.cc)
 target_include_directories(source_path PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
-target_compile_definitions(source_path PRIVATE RAFTKV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
+target_compile_definitions(source_path PRIVATE RAFTKV_SOURCE_DIR="${CMAKE_SOURCE_DIR}" RAFTKV_BINARY_DIR="${CMAKE_BINARY_DIR}")
 
 # Mirrors src; e2e runs real processes.
 add_subdirectory(layers)

@@ -103,4 +103,5 @@ if(NOT RAFTKV_SANITIZE)
 endif()
 if(NOT RAFTKV_FAST AND NOT RAFTKV_SANITIZE AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   target_sources(raftkvd PRIVATE process/rocksdb_crc.cc)
+  target_link_options(raftkvd PRIVATE LINKER:--allow-multiple-definition)  # It takes the first, which is ours.
 endif()

@@ -13,7 +13,7 @@ raftkv_library(raftkv_sim
           recovery/memory_place.cc sickness/availability_judge.cc
           sickness/illness.cc sickness/sickness.cc timed/processor.cc timed/scenario.cc timed/timed_run.cc
   DEPENDS raftkv_server nlohmann_json::nlohmann_json)
-if(RAFTKV_FAST)
+if(RAFTKV_STATIC)
   # RocksDB is an archive there. The linker takes the first definition, which is that of machine/seams.cc.
   target_link_options(raftkv_sim INTERFACE LINKER:--allow-multiple-definition)
 endif()
@@ -21,6 +21,5 @@ endif()
 raftkv_binary(raftkv-sim
   SOURCES main.cc machine/seams.cc
   DEPENDS raftkv_sim raftkv_cli CLI11::CLI11 ${CMAKE_DL_LIBS})
-target_compile_definitions(raftkv-sim PRIVATE RAFTKV_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 set_target_properties(raftkv-sim PROPERTIES ENABLE_EXPORTS TRUE UNITY_BUILD OFF)
 set_source_files_properties(main.cc PROPERTIES COMPILE_OPTIONS "${RAFTKV_TOOL_CODE}")

@@ -37,10 +37,12 @@ struct CommandLine {
   PlanLimits limits;
 };
 
-// Of the sources this was built from, where they still are.
+// Returns the commit of the checkout in which this program was built, if it is still there.
 std::string Commit() {
-  std::FILE* const git =
-      popen("git -C " RAFTKV_SOURCE_DIR " describe --always --dirty --abbrev=12 2>/dev/null", "r");
+  std::FILE* const git = popen(
+      "git -C \"$(dirname \"$(readlink /proc/$PPID/exe)\")\" describe --always --dirty --abbrev=12 "
+      "2>/dev/null",
+      "r");
   if (git == nullptr) return "unknown";
   char text[100] = {};
   const bool got = std::fgets(text, sizeof(text), git) != nullptr;

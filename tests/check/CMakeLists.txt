@@ -7,5 +7,4 @@ raftkv_test(check_test
           speed_test.cc
   DEPENDS check_testing
   TIMEOUT 300)
-target_compile_definitions(check_test PRIVATE RAFTKV_CHECK_PROGRAM="$<TARGET_FILE:raftkv-check>")
 add_dependencies(check_test raftkv-check)

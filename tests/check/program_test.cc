@@ -9,6 +9,7 @@
 
 #include "check/random_history.h"
 #include "check/testing.h"
+#include "common/source_path.h"
 #include "tools/run_program.h"
 
 namespace raftkv::check {
@@ -31,7 +32,7 @@ class Program : public testing::Test {
     return directory_ + "/history.jsonl";
   }
   tools::ProgramResult Run(const std::vector<std::string>& arguments) {
-    return tools::RunProgram(RAFTKV_CHECK_PROGRAM, arguments, directory_);
+    return tools::RunProgram(BuildPath("bin/raftkv-check"), arguments, directory_);
   }
 
   std::string directory_;

@@ -6,4 +6,8 @@ std::string SourcePath(const std::string& relative) {
   return std::string(RAFTKV_SOURCE_DIR "/").append(relative);
 }
 
+std::string BuildPath(const std::string& relative) {
+  return std::string(RAFTKV_BINARY_DIR "/").append(relative);
+}
+
 }  // namespace raftkv

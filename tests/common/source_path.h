@@ -1,4 +1,4 @@
-// Finds files of the checkout. Only one small unit knows where that is, so that ccache can share all
+// Finds files of the checkout and of the build. Only one small unit knows where those are, so that ccache can share all
 // others between checkouts.
 #pragma once
 
@@ -8,5 +8,7 @@ namespace raftkv {
 
 // Returns the absolute form of a path such as "tests/testdata".
 std::string SourcePath(const std::string& relative);
+// Does the same for a path in the build directory, such as "bin/raftkvd".
+std::string BuildPath(const std::string& relative);
 
 }  // namespace raftkv

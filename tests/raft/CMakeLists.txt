@@ -3,13 +3,10 @@ target_link_libraries(raftkv_raft_sim PUBLIC raftkv_raft PRIVATE raftkv_options)
 target_compile_options(raftkv_raft_sim PRIVATE ${RAFTKV_HOT_CODE})
 target_include_directories(raftkv_raft_sim PUBLIC ${CMAKE_SOURCE_DIR}/tests)
 
-raftkv_test(raft_random_test
+raftkv_test(raft_random_test OPTIMIZED
   SOURCES random_test.cc
   DEPENDS raftkv_raft_sim
   TIMEOUT 800)
-# The linker takes the first copy of each template, which is the test's. Unoptimized, std::string alone
-# would take most of the time of these runs.
-target_compile_options(raft_random_test PRIVATE -O1)
 
 raftkv_test(raft_test
   SOURCES acknowledged_test.cc core_test.cc forks_test.cc message_test.cc progress_test.cc quorum_test.cc raft_log_test.cc read_index_test.cc

@@ -1,4 +1,4 @@
-raftkv_test(sim_test
+raftkv_test(sim_test OPTIMIZED
   SOURCES bad_days_test.cc checker_test.cc cluster_test.cc disk_test.cc env_test.cc failover_test.cc manifest_failure_test.cc timed_test.cc watcher_test.cc
           filling_disks_test.cc sick_members_test.cc ${CMAKE_SOURCE_DIR}/src/sim/machine/seams.cc
   DEPENDS raftkv_sim

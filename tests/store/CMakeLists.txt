@@ -19,7 +19,7 @@ raftkv_test(store_threads_test
           memory/rocksdb_memory_test.cc
   DEPENDS raftkv_store_harness)
 
-raftkv_test(store_model_test
+raftkv_test(store_model_test OPTIMIZED
   SOURCES model_test.cc random_requests.cc reference_model.cc rights_model_test.cc spilled_reads_test.cc
           prefix_counts_test.cc
           ${CMAKE_SOURCE_DIR}/src/sim/judges/rights_model.cc

@@ -10,7 +10,5 @@ if(NOT RAFTKV_SANITIZE)
   add_executable(shim_probe shim_probe.cc)
   target_link_libraries(shim_probe PRIVATE raftkv_options)
   add_dependencies(torture_test raftkvd shim_probe raftkv_torture_shim raftkv_torture_caller)
-  target_compile_definitions(torture_test PRIVATE RAFTKV_RAFTKVD="$<TARGET_FILE:raftkvd>"
-    RAFTKV_SHIM="$<TARGET_FILE:raftkv_torture_shim>"
-    RAFTKV_CALLER="$<TARGET_FILE:raftkv_torture_caller>" RAFTKV_SHIM_PROBE="$<TARGET_FILE:shim_probe>")
+  target_compile_definitions(torture_test PRIVATE RAFTKV_HAS_SHIM)
 endif()

@@ -20,6 +20,7 @@
 #include <set>
 #include <vector>
 
+#include "common/source_path.h"
 #include "torture/clients/observer.h"
 #include "torture/faults/network.h"
 #include "torture/faults/undo_log.h"
@@ -28,7 +29,7 @@
 namespace raftkv::torture {
 namespace {
 
-#ifdef RAFTKV_SHIM
+#ifdef RAFTKV_HAS_SHIM
 
 namespace fs = std::filesystem;
 
@@ -61,9 +62,10 @@ class Shim : public testing::Test {
   }
 
   std::string Command(const std::string& steps) const {
-    return "LD_PRELOAD=" RAFTKV_SHIM " RAFTKV_TORTURE_DATA=" + root_ +
-           "/data RAFTKV_TORTURE_UNDO=" + root_ + "/undo RAFTKV_TORTURE_LOG=" + log_ +
-           " " RAFTKV_SHIM_PROBE " " + root_ + "/data " + steps;
+    return "LD_PRELOAD=" + BuildPath("bin/raftkv-torture-shim.so") +
+           " RAFTKV_TORTURE_DATA=" + root_ + "/data RAFTKV_TORTURE_UNDO=" + root_ +
+           "/undo RAFTKV_TORTURE_LOG=" + log_ + " " + BuildPath("tests/torture/shim_probe") + " " +
+           root_ + "/data " + steps;
   }
 
   void Cut(uint64_t seed) {
@@ -243,9 +245,10 @@ TEST_F(Shim, CallsComeFromTheProcessesOwnAddress) {
   ASSERT_EQ(bind(listener, reinterpret_cast<sockaddr*>(&address), size), 0);
   ASSERT_EQ(listen(listener, 8), 0);
   ASSERT_EQ(getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size), 0);
-  const std::string command = "RAFTKV_TORTURE_ADDRESS=127.0.1.3 LD_PRELOAD=" RAFTKV_CALLER
-                              " " RAFTKV_SHIM_PROBE " / call:" +
-                              std::to_string(ntohs(address.sin_port));
+  const std::string command =
+      "RAFTKV_TORTURE_ADDRESS=127.0.1.3 LD_PRELOAD=" + BuildPath("bin/raftkv-torture-caller.so") +
+      " " + BuildPath("tests/torture/shim_probe") +
+      " / call:" + std::to_string(ntohs(address.sin_port));
   ASSERT_EQ(std::system(command.c_str()), 0) << command;
   for (int i = 0; i < 2; ++i) {
     const int fd = accept(listener, reinterpret_cast<sockaddr*>(&address), &size);
@@ -261,7 +264,7 @@ TEST_F(Shim, ANodesDirectoryIsThereAfterAPowerCut) {
   const int port = FreePort().value();
   const auto url = [](int at) { return "http://127.0.0.1:" + std::to_string(at); };
   const std::string peer = url(FreePort().value());
-  const std::vector<std::string> command = {RAFTKV_RAFTKVD,
+  const std::vector<std::string> command = {BuildPath("bin/raftkvd"),
                                             "--name=n1",
                                             "--data-dir=" + root_ + "/data",
                                             "--listen-client-urls=" + url(port),
@@ -271,8 +274,9 @@ TEST_F(Shim, ANodesDirectoryIsThereAfterAPowerCut) {
                                             "--listen-http-urls=" + url(FreePort().value()),
                                             "--initial-cluster=n1=" + peer};
   const std::vector<std::string> environment = {
-      "LD_PRELOAD=" RAFTKV_SHIM, "RAFTKV_TORTURE_DATA=" + root_ + "/data",
-      "RAFTKV_TORTURE_UNDO=" + root_ + "/undo", "RAFTKV_TORTURE_LOG=" + log_};
+      "LD_PRELOAD=" + BuildPath("bin/raftkv-torture-shim.so"),
+      "RAFTKV_TORTURE_DATA=" + root_ + "/data", "RAFTKV_TORTURE_UNDO=" + root_ + "/undo",
+      "RAFTKV_TORTURE_LOG=" + log_};
   for (uint64_t seed = 0; seed < 4; ++seed) {
     Clean();
     fs::remove_all(root_ + "/data");

@@ -15,7 +15,7 @@ raftkv_test(wal_threads_test
   SOURCES fence_test.cc log_writer_test.cc
   DEPENDS wal_testing)
 
-raftkv_test(wal_crash_test
+raftkv_test(wal_crash_test OPTIMIZED
   SOURCES crash_test.cc wal_scanner_test.cc
   DEPENDS wal_testing
   E2E *AndOfTheRecoveryFromIt *.ATailCutAtAnyByte*  # long sweeps

@@ -1,7 +1,7 @@
-// Gives a shared RocksDB our CRC-32C, which uses the processor's instruction.
+// Gives a distribution's RocksDB our CRC-32C, which uses the processor's instruction.
 //
 // Distributions build RocksDB for the oldest x86 processors, so it computes the checksums of the WAL
-// and of blob files from tables, which is far slower. The dynamic linker prefers this definition to
+// and of blob files from tables, which is far slower. The linker prefers this definition to
 // the library's. Where it does not, only the speed differs.
 #include <cstddef>
 #include <cstdint>

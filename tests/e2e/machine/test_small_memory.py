@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import json
 import os
 import random
 import subprocess
@@ -48,9 +49,15 @@ def list_a_page(client, node):
     assert len(client.prefix(b"pods/", limit=500).kvs) == 500
 
 
+def curl_range(node, body, *options, times=1):
+    """The mix can hold Python's interpreter for seconds, and a node ends a TLS handshake that stalls for ten."""
+    return subprocess.run(["curl", "--silent", "--show-error", "--http1.1", "--max-time", "120", "--data", json.dumps(body),
+                           *options, f"{node.client_url}/v3/kv/range?[1-{times}]"], check=True, stdout=subprocess.PIPE).stdout
+
+
 def list_as_json(client, node):
     body = {"key": gateway.b64(b"pods/"), "range_end": gateway.b64(b"pods0"), "limit": 1000}
-    assert len(gateway.get(node, "/v3/kv/range", body, timeout_s=120)["kvs"]) == 1000
+    assert len(json.loads(curl_range(node, body))["kvs"]) == 1000
 
 
 def many_at_once(client, method, **fields):
@@ -70,12 +77,13 @@ def get_large(client, node):
 
 
 def get_large_as_json(client, node):
-    def get(number):
-        body = {"key": gateway.b64(b"large/%d" % (number % 4))}
-        return gateway.ask(node, "/v3/kv/range", body, timeout_s=120).status
+    def get_ten(number):
+        return curl_range(node, {"key": gateway.b64(b"large/%d" % number)}, "--parallel", "--parallel-immediate",
+                          "--output", os.devnull, "--write-out", "%{http_code}\n", times=10).split()
 
-    with ThreadPoolExecutor(40) as pool:
-        assert set(pool.map(get, range(40))) <= {200, 429}
+    with ThreadPoolExecutor(4) as pool:
+        statuses = sum(pool.map(get_ten, range(4)), [])
+    assert len(statuses) == 40 and set(statuses) <= {b"200", b"429"}
 
 
 def put_small(client, node):

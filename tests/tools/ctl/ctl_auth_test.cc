@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "common/etcd_errors.h"
+#include "common/source_path.h"
 #include "rpc.grpc.pb.h"
 #include "tools/client/password.h"
 #include "tools/client/watch_client.h"
@@ -222,7 +223,7 @@ TEST_F(CtlAuthTest, AWatchThatMayNotBeEndsWithTheServersWords) {
 
 TEST_F(CtlAuthTest, EnableGivesRootItsRole) {
   guard_.is_on = false;
-  const ProgramResult result = RunProgram(RAFTKVCTL,
+  const ProgramResult result = RunProgram(BuildPath("bin/raftkvctl"),
                                           {"--endpoints", guard_.endpoint(), "--user", "root",
                                            "--password", kPassword, "auth", "enable"},
                                           testing::TempDir());
@@ -234,7 +235,7 @@ TEST_F(CtlAuthTest, EnableGivesRootItsRole) {
 TEST_F(CtlAuthTest, EnableWithoutRootSaysHowToMakeIt) {
   guard_.is_on = false;
   guard_.has_root = false;
-  const ProgramResult result = RunProgram(RAFTKVCTL,
+  const ProgramResult result = RunProgram(BuildPath("bin/raftkvctl"),
                                           {"--endpoints", guard_.endpoint(), "--user", "root",
                                            "--password", kPassword, "auth", "enable"},
                                           testing::TempDir());
@@ -270,7 +271,8 @@ TEST(CtlAuthProgram, APasswordIsNotInTheListOfProcesses) {
       "\"$0\" --endpoints 127.0.0.1:1 --command-timeout 1h --user root:s3cret get k & pid=$!\n"
       "until [ \"$(tr -d '\\0' </proc/$pid/cmdline)\" = \"$0\" ]; do :; done\n"
       "kill $pid && echo hidden";
-  const ProgramResult result = RunProgram("/bin/sh", {"-c", script, RAFTKVCTL}, testing::TempDir());
+  const ProgramResult result =
+      RunProgram("/bin/sh", {"-c", script, BuildPath("bin/raftkvctl")}, testing::TempDir());
   EXPECT_EQ(result.out, "hidden\n");
 }
 
@@ -288,7 +290,8 @@ TEST(CtlAuthProgram, WrongUsage) {
            {"role", "grant-permission", "r", "read", ""},
            {"role", "grant-permission", "r", "read", "a", "b", "--prefix"},
            {"auth"}}) {
-    const ProgramResult result = RunProgram(RAFTKVCTL, arguments, testing::TempDir());
+    const ProgramResult result =
+        RunProgram(BuildPath("bin/raftkvctl"), arguments, testing::TempDir());
     EXPECT_EQ(result.exit_code, 2) << testing::PrintToString(arguments) << result.err;
     EXPECT_NE(result.err, "");
     EXPECT_EQ(result.out, "");

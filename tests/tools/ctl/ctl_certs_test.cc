@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/source_path.h"
 #include "tls/certificate.h"
 #include "tls/issue.h"
 #include "tools/run_program.h"
@@ -32,7 +33,7 @@ class CtlCertsTest : public testing::Test {
   ProgramResult Certs(std::vector<std::string> arguments) const {
     arguments.insert(arguments.begin(), "certs");
     arguments.insert(arguments.end(), {"--dir", directory_});
-    return RunProgram(RAFTKVCTL, arguments, scratch_);
+    return RunProgram(BuildPath("bin/raftkvctl"), arguments, scratch_);
   }
   void MustRun(const std::vector<std::string>& arguments) const {
     const ProgramResult result = Certs(arguments);

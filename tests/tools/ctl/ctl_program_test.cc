@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/source_path.h"
 #include "tools/run_program.h"
 
 namespace raftkv::tools {
@@ -10,7 +11,7 @@ namespace {
 using testing::HasSubstr;
 
 ProgramResult Ctl(const std::vector<std::string>& arguments) {
-  return RunProgram(RAFTKVCTL, arguments, testing::TempDir());
+  return RunProgram(BuildPath("bin/raftkvctl"), arguments, testing::TempDir());
 }
 
 TEST(CtlProgram, WrongUsageIsTwoAndNothingIsSent) {

@@ -11,6 +11,7 @@
 #include <rocksdb/write_batch.h>
 
 #include "common/identity.h"
+#include "common/source_path.h"
 #include "rights.pb.h"
 #include "rpc.grpc.pb.h"
 #include "store/engine/engine.h"
@@ -181,10 +182,11 @@ TEST_F(CtlSnapshotTest, WhenItIsInterruptedNothingStays) {
   WriteBackup("the old one");
   BackupNode node(bytes_.substr(0, bytes_.size() / 2));
   node.stalls = true;
+  const std::string program = BuildPath("bin/raftkvctl");
   const pid_t child = fork();
   if (child == 0) {
-    execl(RAFTKVCTL, RAFTKVCTL, "--endpoints", node.endpoint().c_str(), "--command-timeout", "60s",
-          "snapshot", "save", path_.c_str(), nullptr);
+    execl(program.c_str(), "raftkvctl", "--endpoints", node.endpoint().c_str(), "--command-timeout",
+          "60s", "snapshot", "save", path_.c_str(), nullptr);
     _exit(127);
   }
   const std::string part = path_ + "." + std::to_string(child) + ".part";

@@ -309,7 +309,7 @@ void DumpTest::MakeNode() {
 
 ProgramResult DumpTest::Dump(std::vector<std::string> arguments) {
   arguments.insert(arguments.begin() + 1, directory_);
-  return RunProgram(RAFTKV_DUMP, arguments, temp_.path());
+  return RunProgram(BuildPath("bin/raftkv-dump"), arguments, temp_.path());
 }
 
 void DumpTest::ExpectGolden(const std::string& name, std::string text) {

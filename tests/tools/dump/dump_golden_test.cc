@@ -28,7 +28,7 @@ class DumpGoldenTest : public DumpTest {
  protected:
   ProgramResult DumpOf(const std::string& directory, std::vector<std::string> arguments) {
     arguments.insert(arguments.begin() + 1, directory);
-    return RunProgram(RAFTKV_DUMP, arguments, temp_.path());
+    return RunProgram(BuildPath("bin/raftkv-dump"), arguments, temp_.path());
   }
 
   // All that the commands say of a directory's contents.

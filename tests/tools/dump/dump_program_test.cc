@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 #include <nlohmann/json.hpp>
 
+#include "common/source_path.h"
 #include "store/engine/directory_lock.h"
 #include "tools/dump/dump_fixture.h"
 
@@ -59,11 +60,14 @@ TEST_F(DumpTest, WhatIsNotANodesDirectory) {
 }
 
 TEST_F(DumpTest, Usage) {
-  EXPECT_EQ(RunProgram(RAFTKV_DUMP, {}, temp_.path()).exit_code, kExitCouldNotRun);
-  EXPECT_EQ(RunProgram(RAFTKV_DUMP, {"fetch"}, temp_.path()).exit_code, kExitCouldNotRun);
-  EXPECT_EQ(RunProgram(RAFTKV_DUMP, {"log"}, temp_.path()).exit_code, kExitCouldNotRun);
+  EXPECT_EQ(RunProgram(BuildPath("bin/raftkv-dump"), {}, temp_.path()).exit_code, kExitCouldNotRun);
+  EXPECT_EQ(RunProgram(BuildPath("bin/raftkv-dump"), {"fetch"}, temp_.path()).exit_code,
+            kExitCouldNotRun);
+  EXPECT_EQ(RunProgram(BuildPath("bin/raftkv-dump"), {"log"}, temp_.path()).exit_code,
+            kExitCouldNotRun);
   EXPECT_EQ(Dump({"log", "-o", "xml"}).exit_code, kExitCouldNotRun);
-  const ProgramResult help = RunProgram(RAFTKV_DUMP, {"keys", "--help"}, temp_.path());
+  const ProgramResult help =
+      RunProgram(BuildPath("bin/raftkv-dump"), {"keys", "--help"}, temp_.path());
   EXPECT_EQ(help.exit_code, 0);
   EXPECT_THAT(help.out, HasSubstr("raftkv-dump keys data/n1 --replay"));
 }

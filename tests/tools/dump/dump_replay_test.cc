@@ -8,6 +8,7 @@
 
 #include "common/formats/moment.h"
 #include "common/identity.h"
+#include "common/source_path.h"
 #include "store/records/calendar.h"
 #include "store/snapshot/restore.h"
 #include "store/snapshot/snapshot_file.h"
@@ -102,7 +103,7 @@ class DumpAtTest : public DumpReplayTest {
   ProgramResult Run(const std::string& input, std::vector<std::string> arguments) {
     arguments.insert(arguments.begin() + 1, input);
     arguments.insert(arguments.end(), {"-o", "jsonl"});
-    return RunProgram(RAFTKV_DUMP, arguments, temp_.path());
+    return RunProgram(BuildPath("bin/raftkv-dump"), arguments, temp_.path());
   }
 
   static std::vector<int64_t> Field(const ProgramResult& result, const std::string& type,

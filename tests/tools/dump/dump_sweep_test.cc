@@ -20,6 +20,7 @@
 #include <gtest/gtest.h>
 
 #include "common/rng.h"
+#include "common/source_path.h"
 #include "datadir/open.h"
 #include "store/engine/engine.h"
 #include "store/files/wal_scanner.h"
@@ -151,7 +152,7 @@ class DumpSweepTest : public testing::TestWithParam<size_t> {
 
   ProgramResult Dump(std::vector<std::string> arguments, const std::string& directory) {
     arguments.insert(arguments.begin() + 1, directory);
-    arguments.insert(arguments.begin(), {"60", RAFTKV_DUMP});
+    arguments.insert(arguments.begin(), {"60", BuildPath("bin/raftkv-dump")});
     return RunProgram("timeout", arguments, temp_.path());
   }
 
@@ -219,7 +220,7 @@ class DumpSweepTest : public testing::TestWithParam<size_t> {
     const Damage damage = MakeDamage(directory, kind, &rng);
     SCOPED_TRACE("seed " + std::to_string(seed) + ": " + damage.ToString() +
                  "\nreplay: " + kSeedVariable + "=" + std::to_string(seed) +
-                 " build/release/tests/tools/tools_dump_sweep_test --gtest_filter='*/" +
+                 " build/release/tests/tools/tools_dump_test --gtest_filter='*/" +
                  DamageBases()[GetParam()].name + "'");
     const auto before = Snapshot(directory);
     const ProgramResult verify = Dump({"verify", "--deep"}, directory);
