@@ -53,7 +53,7 @@ if(RAFTKV_HARDENED)
   list(APPEND RAFTKV_TEST_CODE -U_FORTIFY_SOURCE)  # glibc warns that it can't fortify unoptimized code
 endif()
 
-# scripts/test gives ctest three slots for each processor. A test that mostly waits takes one of them,
+# scripts/test gives ctest two slots for each processor. A test that mostly waits takes one of them,
 # and a test that computes takes this many.
 set(RAFTKV_BUSY_TEST 2)
 

@@ -99,6 +99,7 @@ class TlsStream final : public ByteStream {
     if (has_refused_) return ReadNothing(buffer, size);
     if (ends_writing_) SendEnd();
     to_read_ = POLLIN;
+    if (!IsConnected()) return errno == EAGAIN ? std::optional<size_t>(0) : std::nullopt;
     size_t total = 0;
     // Each call returns at most the rest of one TLS record, which always fits.
     while (size - total >= kReadBytesMin) {
@@ -123,6 +124,7 @@ class TlsStream final : public ByteStream {
 
   std::optional<size_t> Write(std::string_view bytes) override {
     to_write_ = POLLOUT;
+    if (!IsConnected()) return errno == EAGAIN ? std::optional<size_t>(0) : std::nullopt;
     size_t written = 0;
     ForgetErrors();
     const int result = SSL_write_ex(ssl_.get(), bytes.data(), bytes.size(), &written);
@@ -142,6 +144,12 @@ class TlsStream final : public ByteStream {
   short EventsToWrite() const override { return to_write_; }
 
  private:
+  // A client's first message takes a millisecond to make, and a member that is down is called many times
+  // a second. So it is made only once the socket is connected. Otherwise errno says why it is not.
+  bool IsConnected() const {
+    return SSL_in_before(ssl_.get()) == 0 || send(socket_, "", 0, MSG_NOSIGNAL) == 0;
+  }
+
   // Clearing goes through the whole queue of errors, even if it is empty.
   static void ForgetErrors() {
     if (ERR_peek_error() != 0) ERR_clear_error();

@@ -139,6 +139,19 @@ Status AddAuthorities(const std::string& ca_pem, SSL_CTX* context) {
   return Status::Ok();
 }
 
+// OpenSSL would complete a lone certificate's chain anew for each handshake, and send the root too, which
+// the other side would parse in vain.
+void CompleteChainOnce(SSL_CTX* context) {
+  STACK_OF(X509)* given = nullptr;
+  SSL_CTX_get0_chain_certs(context, &given);
+  if (given == nullptr) {
+    SSL_CTX_build_cert_chain(context,
+                             SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR);
+    ERR_clear_error();
+  }
+  SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
+}
+
 // Returns a context with what servers and clients have in common.
 StatusOr<SslContextPtr> MakeContext(const SSL_METHOD* method, const CertificateFiles* files) {
   const SslContextPtr context(SSL_CTX_new(method), SSL_CTX_free);
@@ -153,6 +166,7 @@ StatusOr<SslContextPtr> MakeContext(const SSL_METHOD* method, const CertificateF
     RAFTKV_RETURN_IF_ERROR(UseIdentity(certificates->identity_pem, context.get()));
   }
   RAFTKV_RETURN_IF_ERROR(AddAuthorities(certificates->ca_pem, context.get()));
+  CompleteChainOnce(context.get());
   if (!config.skip_verification || files->side() == CertificateFiles::Side::kServer) {
     SSL_CTX_set_cert_verify_callback(context.get(), VerifyPeer,
                                      const_cast<CertificateFiles*>(files));

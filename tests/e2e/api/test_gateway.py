@@ -262,7 +262,7 @@ def test_the_maintenance_fields_of_etcd_3_6(node, key):
     newest = get(node, "/v3/maintenance/hashkv")
     assert int(second) <= int(newest["hash_revision"]) <= int(newest["header"]["revision"])
     with Stream(node, "/v3/maintenance/snapshot", {}) as answers:
-        assert [answers.result()["version"] for _ in range(2)] == ["3.5.0", "3.5.0"]
+        assert [answers.result()["version"] for _ in range(2)] == ["3.6.0", "3.6.0"]
 
 
 def test_other_paths(node):

@@ -5,6 +5,8 @@ Processes are ended by their own id, and die with this process whatever happens 
 started the process ends.
 """
 
+import contextlib
+import functools
 import http.client
 import os
 import pathlib
@@ -53,6 +55,16 @@ def spawn(command, log_path, **kwargs):
         return subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", "--", *map(str, command)],
             stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT, **kwargs)
+
+
+def _get(connection, path):
+    try:
+        connection.request("GET", path)
+        response = connection.getresponse()
+        return response.status, response.read()
+    except (OSError, http.client.HTTPException) as error:
+        connection.close()  # The next request connects again.
+        return None, repr(error).encode()
 
 
 class Node:
@@ -233,25 +245,20 @@ class Node:
 
     def http_get(self, path, timeout_s=patient(5.0)):
         """(status, body) of a GET; (None, reason) when nobody answers."""
-        connection = self.open_http(timeout_s=timeout_s)
-        try:
-            connection.request("GET", path)
-            response = connection.getresponse()
-            return response.status, response.read()
-        except (OSError, http.client.HTTPException) as error:
-            return None, repr(error).encode()
-        finally:
-            connection.close()
+        with contextlib.closing(self.open_http(timeout_s=timeout_s)) as connection:
+            return _get(connection, path)
 
-    def ready(self):
+    def ready(self, get=None):
         if not self.running:
             raise Exited(f"{self.name} ended with code {self.process and self.process.poll()}"
                          f" while starting:\n{self.log_tail(2000)}")
-        return self.http_get("/health" if self.cluster.etcd else "/readyz?exclude=non_learner")[0] == 200
+        return (get or self.http_get)("/health" if self.cluster.etcd else "/readyz?exclude=non_learner")[0] == 200
 
     def wait_ready(self, timeout_s=20.0):
-        wait_until(self.ready, lambda: f"{self.name} is ready; /readyz says "
-                   f"{self.http_get('/readyz')}", timeout_s)
+        # One connection for all attempts, because a TLS handshake costs more than they do.
+        with contextlib.closing(self.open_http(timeout_s=patient(5.0))) as connection:
+            wait_until(lambda: self.ready(functools.partial(_get, connection)),
+                       lambda: f"{self.name} is ready; /readyz says {self.http_get('/readyz')}", timeout_s)
         if self.cluster.needs_logins:
             self.cluster.needs_logins = False
             production.turn_on_logins(self.client)
