@@ -6,6 +6,8 @@ endif()
 find_package(PkgConfig REQUIRED)
 include(StaticLibraries)
 set(Protobuf_USE_STATIC_LIBS ${RAFTKV_STATIC})
+unset(Protobuf_LIBRARY_RELEASE CACHE)  # It may name the other kind of library.
+unset(Protobuf_LIBRARY_DEBUG CACHE)
 if(RAFTKV_CONDA)
   enable_language(C)  # for wslay
   find_package(Protobuf CONFIG REQUIRED)  # CMake's own module does not know that it needs Abseil
@@ -39,12 +41,13 @@ endif()
 add_library(raftkv_rocksdb INTERFACE)
 if(RAFTKV_STATIC)
   raftkv_prefer_archives(gRPC::grpc++)
-  get_target_property(rocksdb_archive RocksDB::rocksdb LOCATION)
-  if(RAFTKV_FAST)
-    set(rocksdb_archive ${CMAKE_SOURCE_DIR}/build/rocksdb/librocksdb.a)
-  endif()
+endif()
+if(RAFTKV_FAST)
   target_link_libraries(raftkv_rocksdb INTERFACE
-    ${rocksdb_archive} Snappy::snappy ZLIB::ZLIB bz2 lz4::lz4 zstd::zstd Threads::Threads)
+    ${CMAKE_SOURCE_DIR}/build/rocksdb/librocksdb.a
+    Snappy::snappy ZLIB::ZLIB bz2 lz4::lz4 zstd::zstd Threads::Threads)
+elseif(RAFTKV_STATIC)
+  target_link_libraries(raftkv_rocksdb INTERFACE RocksDB::rocksdb)
 else()
   target_link_libraries(raftkv_rocksdb INTERFACE RocksDB::rocksdb-shared)
 endif()

@@ -20,6 +20,13 @@ target_compile_options(raftkv_options INTERFACE
   $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 target_include_directories(raftkv_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
 
+# An updated archive has the date of its package's build, which may be older than our programs. dpkg's list of the
+# package's files has the date of the update.
+foreach(package IN LISTS RAFTKV_STATIC_PACKAGES)
+  file(GLOB lists /var/lib/dpkg/info/${package}.list /var/lib/dpkg/info/${package}:*.list)
+  set_property(TARGET raftkv_options APPEND PROPERTY INTERFACE_LINK_DEPENDS ${lists})
+endforeach()
+
 # Trades the compiler's memory for time, unless the machine has little of it. Each unit of a library
 # costs 5 to 10 s for the headers and templates of protobuf, RocksDB and gRPC alone. And by default
 # g++ collects its garbage from 128 MiB on, which takes a tenth of its time.

@@ -3,9 +3,10 @@ option(RAFTKV_FAST "Link RocksDB without assertions" OFF)
 
 # RocksDB, gRPC, protobuf and Abseil are linked statically. That saves a fifth of the processor time that a request
 # takes, and two thirds of a program's start. OpenSSL stays shared, so that it gets security updates.
-# conda-forge has no archives, and ThreadSanitizer's suppressions name shared libraries.
+# conda-forge has no archives. Builds for editing link faster without them, and ThreadSanitizer's suppressions name
+# shared libraries.
 set(RAFTKV_STATIC OFF)
-if(NOT RAFTKV_CONDA AND NOT RAFTKV_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
+if(CMAKE_BUILD_TYPE STREQUAL Release AND NOT RAFTKV_CONDA AND NOT RAFTKV_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   set(RAFTKV_STATIC ON)
   # The packages and the image carry the licences of these (packaging/CMakeLists.txt).
   set(RAFTKV_STATIC_PACKAGES librocksdb-dev libgrpc++-dev libgrpc-dev libprotobuf-dev libabsl-dev)

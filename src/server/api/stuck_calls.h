@@ -4,6 +4,8 @@
 #include <concepts>
 
 #include "activity.pb.h"
+#include "monitor.pb.h"
+#include "revisions.pb.h"
 #include "server/api/request_context.h"
 #include "server/health/health.h"
 #include "store/validate.h"
@@ -28,7 +30,8 @@ bool NeedsOnlyOwnData(const Request& request) {
     return !request.linearizable();
   } else {
     return kIsOneOf<Request, etcdserverpb::HashRequest, etcdserverpb::HashKVRequest,
-                    etcdserverpb::DefragmentRequest, raftkvpb::SpaceRequest>;
+                    etcdserverpb::DefragmentRequest, raftkvpb::SpaceRequest,
+                    raftkvpb::GrowthRequest, raftkvpb::ParseTimeRequest>;
   }
 }
 

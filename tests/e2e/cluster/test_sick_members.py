@@ -265,6 +265,13 @@ def test_a_member_that_is_cut_off_sends_every_client_away(start):
     status, body = node.http_get("/v1/kv/k")
     assert status == 503 and b"does not hear a majority" in body
     assert b"RAFT NO LEADER" in node.http_get("/health")[1]
+    node.client.invoke("Monitor/Growth")
+
+    # It serves from the moment at which it has a leader, which is before its next verdict.
+    for other in cluster.others(node):
+        other.start()
+    wait_until(lambda: node.status().leader, "it has a leader", poll_s=0)
+    node.client.put(b"k", b"v")
 
 
 @pytest.mark.parametrize("processors", [2, 8])

@@ -53,7 +53,8 @@ def test_a_learner_refuses_every_client_as_etcd_does_and_raftkvctl_moves_on(make
         for method in ("KV/Put", "KV/Range"):
             assert error_of(as_go_client(learner, version).invoke, method, key=b"k") == (
                 grpc.StatusCode.FAILED_PRECONDITION, "etcdserver: rpc not supported for learner")
-    assert learner.http_get("/v1/kv/k")[0] == 503
+    status, body = learner.http_get("/v1/kv/k")
+    assert (status, json.loads(body)["error"]["code"]) == (503, "unavailable")
     endpoints = f"--endpoints={learner.address},{cluster.nodes[0].address}"
     assert run(BIN_DIR / "raftkvctl", endpoints, "put", "k", "v").stdout == "OK\n"
     assert run(BIN_DIR / "raftkvctl", endpoints, "get", "k").stdout == "k\nv\n"

@@ -212,8 +212,7 @@ void ContendCall::RetryOrGiveUp(const Status& status, bool may_pass, void (Conte
   const auto now = std::chrono::steady_clock::now();
   if (!health.misses_changes()) stuck_since_.reset();
   if (health.misses_changes() && !stuck_since_) stuck_since_ = now;
-  if ((!may_pass && !health.misses_changes()) ||
-      now - stuck_since_.value_or(now) >= kStuckWaitMax) {
+  if ((!may_pass && !health.is_stuck()) || now - stuck_since_.value_or(now) >= kStuckWaitMax) {
     return GiveUp(status);
   }
   is_delayed_ = true;
