@@ -39,8 +39,10 @@ _ONLINE = (
     "raftkvctl role grant-permission r read a", "raftkvctl user get u -w json", "raftkvctl role get r -w json",
     "raftkvctl user list -w json", "raftkvctl auth status -w json", "raftkvctl lock l -- false",
     "raftkv-bench put --endpoints {node} --operations 5 --warmup 0 --format json", "raftkv-bench nonsense")
+# A member that knows that it is cut off refuses a write, whose outcome is then known.
+_AS_MAJORITY_IS_LOST = ("raftkvctl put a 1 --command-timeout 2s",)
 _WITHOUT_MAJORITY = (
-    "raftkvctl get a --command-timeout 300ms", "raftkvctl put a 1 --command-timeout 2s",
+    "raftkvctl get a --command-timeout 300ms",
     "raftkvctl health --command-timeout 300ms", "raftkvctl get a --consistency s!")
 _OFFLINE = (
     *(f"raftkv-dump {command} {{dir}} -o jsonl" for command in (
@@ -219,6 +221,7 @@ def from_cluster(bin_dir, known, gateway_paths, methods, tmp):
             lines.update(_from_metrics(each))
         for other in cluster.others(node):
             other.kill()
+        lines.update(_from_commands(bin_dir, _AS_MAJORITY_IS_LOST, node, known, tmp=tmp))
         wait_until(lambda: node.status().leader == 0, "there is no leader")
         lines.update(_from_reply("GET /readyz without a majority", http.call(node, "GET", "/readyz")))
         lines.update(_from_commands(bin_dir, _WITHOUT_MAJORITY, node, known, tmp=tmp))
