@@ -265,7 +265,7 @@ def test_a_member_that_is_cut_off_sends_every_client_away(start):
     status, body = node.http_get("/v1/kv/k")
     assert status == 503 and b"does not hear a majority" in body
     assert b"RAFT NO LEADER" in node.http_get("/health")[1]
-    node.client.invoke("Monitor/Growth")
+    node.client.raw("/raftkvpb.Monitor/Growth", b"")
     assert "no leader" in raftkvctl([node], "put", "k", "v", "--command-timeout=2s", code=1)
 
     # It serves from the moment at which it has a leader, which is before its next verdict.
