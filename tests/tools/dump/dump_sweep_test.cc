@@ -220,7 +220,7 @@ class DumpSweepTest : public testing::TestWithParam<size_t> {
     const Damage damage = MakeDamage(directory, kind, &rng);
     SCOPED_TRACE("seed " + std::to_string(seed) + ": " + damage.ToString() +
                  "\nreplay: " + kSeedVariable + "=" + std::to_string(seed) +
-                 " build/release/tests/tools/tools_dump_test --gtest_filter='*/" +
+                 " build/release/tests/tools/tools_dump_sweep_test --gtest_filter='*/" +
                  DamageBases()[GetParam()].name + "'");
     const auto before = Snapshot(directory);
     const ProgramResult verify = Dump({"verify", "--deep"}, directory);
