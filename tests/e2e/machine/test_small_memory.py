@@ -51,8 +51,9 @@ def list_a_page(client, node):
 
 def curl_range(node, body, *options, times=1):
     """The mix can hold Python's interpreter for seconds, and a node ends a TLS handshake that stalls for ten."""
-    return subprocess.run(["curl", "--silent", "--show-error", "--http1.1", "--max-time", "120", "--data", json.dumps(body),
-                           *options, f"{node.client_url}/v3/kv/range?[1-{times}]"], check=True, stdout=subprocess.PIPE).stdout
+    command = ["curl", "--silent", "--show-error", "--http1.1", "--max-time", "120", "--data", json.dumps(body),
+               *options, f"{node.client_url}/v3/kv/range?[1-{times}]"]
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout
 
 
 def list_as_json(client, node):
