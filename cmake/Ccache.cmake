@@ -2,11 +2,13 @@
 find_program(RAFTKV_CCACHE ccache)
 if(RAFTKV_CCACHE)
   # Paths relative to the source tree, so that build directories share results.
+  set(CMAKE_UNITY_BUILD_RELOCATABLE ON)
   set(CMAKE_CXX_COMPILER_LAUNCHER
       ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
+      CCACHE_DEPEND=1  # spares each unit a second run of the preprocessor
       CCACHE_SLOPPINESS=pch_defines,time_macros  # lets it keep what uses a precompiled header
       ${RAFTKV_CCACHE})
-  # Units include their files by absolute paths, which __FILE__ would otherwise put into each result.
+  # The compiler still gets absolute paths, which __FILE__ would otherwise put into each result.
   add_compile_options(-fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=)
 endif()
 

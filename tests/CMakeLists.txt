@@ -10,6 +10,11 @@ if(NOT TARGET GTest::gmock OR NOT benchmark_FOUND)
   return()
 endif()
 
+# GNU ld takes seconds for each program that has the large libraries in it.
+if(RAFTKV_STATIC)
+  set(CMAKE_LINKER_TYPE MOLD)
+endif()
+
 # The journeys run these programs, and the check of the docs reads their help.
 add_dependencies(main_tier raftkvd raftkvctl raftkv-dump raftkv-check raftkv-bench raftkv-torture raftkv-sim
   raftkv-powercut)

@@ -51,7 +51,7 @@ class Repository:
         unit = "build/release/Unity/unity_0_cxx.cxx"
         command = f"c++ -DFROM_THE_BUILD=1 --param=ggc-min-heapsize=1 -Wno-maybe-uninitialized -Werror -c {unit}"
         self.write({
-            unit: "".join(f'#include "{self.path / source}"\n' for source in sources),
+            unit: "".join(f'#include "{source}"\n' for source in sources),
             "build/release/compile_commands.json": json.dumps([{"file": str(self.path / unit), "command": command}]),
         })
 
