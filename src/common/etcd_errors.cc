@@ -201,7 +201,7 @@ Status ErrTooManyLearners() {
   return {Code::kFailedPrecondition, "etcdserver: too many learner members in cluster"};
 }
 Status ErrUnhealthy() { return WireError(Code::kUnavailable, Reason::kUnhealthy); }
-Status ErrLearnerUnsupported() { return WireError(Code::kNotLeader, Reason::kLearnerUnsupported); }
+Status ErrLearnerUnsupported() { return WireError(Code::kUnavailable, Reason::kLearnerUnsupported); }
 
 Status OutcomeUnknown(const Status& status) {
   return {Code::kOutcomeUnknown, status.message(), status.reason()};

@@ -77,7 +77,7 @@ struct CallFields {
 
 void FinishStream(const Status& status, auto* stream) {
   if (status.ok()) return stream->Finish(rpc::kOkCode);
-  stream->Finish(ToGrpcCode(status.code()), status.message(), {{kOutcomeMeta, OutcomeOf(status)}});
+  stream->Finish(ToGrpcCode(status), status.message(), {{kOutcomeMeta, OutcomeOf(status)}});
 }
 
 }  // namespace raftkv::server

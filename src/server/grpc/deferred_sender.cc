@@ -38,7 +38,7 @@ void DeferredSender::OnRead(const StatusOr<SharedBytes>& chunk) {
                              "not be read back from this member's disk; don't send it again",
                              {{kOutcomeMeta, "applied"}});
     }
-    return stream_->Finish(ToGrpcCode(chunk.status().code()), chunk.status().message());
+    return stream_->Finish(ToGrpcCode(chunk.status()), chunk.status().message());
   }
   stream_->ContinueMessage(*chunk);
   SendWhatIsInMemory();

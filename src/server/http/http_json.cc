@@ -18,8 +18,7 @@ HttpRefusal RefusalOf(const Status& status) {
   // To log in again, gRPC clients go by etcd's error texts, and HTTP clients by the status 401.
   const bool must_log_in =
       status.reason() == Reason::kUserEmpty || status.reason() == Reason::kAuthOldRevision;
-  Code code = must_log_in ? Code::kUnauthenticated : status.code();
-  if (status.reason() == Reason::kLearnerUnsupported) code = Code::kUnavailable;
+  const Code code = must_log_in ? Code::kUnauthenticated : status.code();
   return {ToHttpStatus(code), std::string(CodeName(code)), status.message()};
 }
 

@@ -29,7 +29,7 @@ std::chrono::steady_clock::time_point CallTimer::End(const Status& status) const
   if (counts_ == nullptr) return {};
   const auto took = std::chrono::steady_clock::now() - start_;
   const size_t bucket = std::bit_width(static_cast<uint64_t>(took / MethodCounts::kFirstBucket));
-  ++counts_->by_code[ToGrpcCode(status.code())];
+  ++counts_->by_code[ToGrpcCode(status)];
   ++counts_->by_duration[std::min(bucket, MethodCounts::kBuckets - 1)];
   counts_->microseconds += took / std::chrono::microseconds(1);
   return start_ + took;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "common/errors/reason.h"
 #include "common/etcd_errors.h"
 
 namespace raftkv::server {
@@ -48,12 +49,18 @@ CodeRow RowOf(Code code) {
 
 grpc::StatusCode ToGrpcCode(Code code) { return RowOf(code).of_grpc; }
 
+grpc::StatusCode ToGrpcCode(const Status& status) {
+  // Another member would serve the call, but etcd's Go client knows this refusal only by this code.
+  if (status.reason() == Reason::kLearnerUnsupported) return grpc::StatusCode::FAILED_PRECONDITION;
+  return ToGrpcCode(status.code());
+}
+
 Code FromGrpcCode(grpc::StatusCode code) {
   const CodeRow* const row = std::ranges::find(kCodeRows, code, &CodeRow::of_grpc);
   return row != std::end(kCodeRows) ? row->ours : Code::kInternal;
 }
 
-grpc::Status ToGrpc(const Status& status) { return {ToGrpcCode(status.code()), status.message()}; }
+grpc::Status ToGrpc(const Status& status) { return {ToGrpcCode(status), status.message()}; }
 
 const char* OutcomeOf(const Status& status) {
   if (status.code() == Code::kOutcomeUnknown) return "unknown";

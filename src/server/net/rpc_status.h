@@ -9,6 +9,8 @@ namespace raftkv::server {
 
 // Returns gRPC's code for `code`. Errors that etcd has too get the same codes as in etcd.
 grpc::StatusCode ToGrpcCode(Code code);
+// Returns the code that a client of etcd expects for this error.
+grpc::StatusCode ToGrpcCode(const Status& status);
 grpc::Status ToGrpc(const Status& status);
 // Returns a code that ToGrpcCode turns into `code`.
 Code FromGrpcCode(grpc::StatusCode code);

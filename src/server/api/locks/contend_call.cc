@@ -42,7 +42,7 @@ etcdserverpb::WatchCreateRequest Deletion(const std::string& key, int64_t first_
 bool IsPassingQueueError(const Status& status) {
   if (status.reason() == Reason::kNoLeader || status.reason() == Reason::kStopped) return false;
   return status.code() == Code::kUnavailable || status.code() == Code::kOutcomeUnknown ||
-         status.code() == Code::kDropped || status.reason() == Reason::kLearnerUnsupported;
+         status.code() == Code::kDropped;
 }
 
 // Repeats the deletion until it is applied, or refused for good. That can take any time, so it is

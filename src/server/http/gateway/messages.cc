@@ -18,7 +18,7 @@ nlohmann::json ErrorBody(const std::string& message, grpc::StatusCode code) {
   return {{"error", message}, {"message", message}, {"code", static_cast<int>(code)}};
 }
 nlohmann::json ErrorBody(const Status& status) {
-  return ErrorBody(status.message(), ToGrpcCode(status.code()));
+  return ErrorBody(status.message(), ToGrpcCode(status));
 }
 
 std::string Dump(const nlohmann::json& body) {
@@ -27,7 +27,7 @@ std::string Dump(const nlohmann::json& body) {
 }
 
 int HttpStatusOf(const Status& status) {
-  switch (ToGrpcCode(status.code())) {
+  switch (ToGrpcCode(status)) {
     case grpc::StatusCode::CANCELLED:
       return 408;
     case grpc::StatusCode::DEADLINE_EXCEEDED:
