@@ -36,13 +36,6 @@ ForwardRefusal FromWire(Refused::Reason reason) {
   return reason == Refused::INVALID ? ForwardRefusal::kInvalid : ForwardRefusal::kNotLeader;
 }
 
-// The verdict changes only at a tick. But a member that has a leader again says that it is ready, and so
-// must serve.
-Health CurrentHealth(const Replica& replica) {
-  const Health judged = replica.judge().health();
-  return judged.state == HealthState::kCutOff && replica.has_leader() ? Health() : judged;
-}
-
 }  // namespace
 
 RaftLoop::RaftLoop(const RaftLoopOptions& options, std::unique_ptr<raft::Core> core,
@@ -268,7 +261,7 @@ void RaftLoop::HandlePeer(PeerInput&& input) {
 void RaftLoop::PublishStatus() {
   RaftStatus status{replica_.status()};
   SetBacklog(status.last - std::min(status.applied, status.last));
-  health_ = CurrentHealth(replica_);
+  health_ = replica_.health();
   has_leader_ = replica_.has_leader();
   if (awaits_first_leader_) awaits_first_leader_ = replica_.awaits_first_leader();
   term_.store(status.term.value(), std::memory_order_relaxed);
@@ -340,7 +333,7 @@ void RaftLoop::OnReplayed() {
 }
 
 void RaftLoop::OnRoleChange(const raft::RoleChange& change) {
-  health_ = CurrentHealth(replica_);
+  health_ = replica_.health();
   has_leader_ = replica_.has_leader();
   awaits_first_leader_ = replica_.awaits_first_leader();
   hooks_.role_changed(change);

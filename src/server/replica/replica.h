@@ -197,6 +197,8 @@ class Replica {
   bool has_leader() const;
   // Returns whether the member has just started, and its first election may still be under way.
   bool awaits_first_leader() const;
+  // Returns the verdict by which clients are served or sent away.
+  Health health() const;
 
   const raft::Core& core() const { return *core_; }
   const HealthJudge& judge() const { return judge_; }

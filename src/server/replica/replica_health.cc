@@ -4,6 +4,13 @@
 
 namespace raftkv::server {
 
+// The judge decides only at a tick. But a member that has a leader again says that it is ready, and so
+// must serve.
+Health Replica::health() const {
+  const Health judged = judge_.health();
+  return judged.state == HealthState::kCutOff && has_leader() ? Health() : judged;
+}
+
 void Replica::JudgeHealth() {
   const Health before = judge_.health();
   const HealthFacts facts{.membership = &core_->membership(),

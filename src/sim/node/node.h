@@ -148,7 +148,7 @@ class SimNode : private server::ReplicaIo {
   const store::KvStore& store() const { return *process_->recovered.kv_store; }
   // Returns whether a real node would let clients in.
   bool serves() const { return process_->replica->has_replayed(); }
-  server::Health health() const { return process_->replica->judge().health(); }
+  server::Health health() const { return process_->replica->health(); }
   bool leads() const { return up() && core().role() == raft::Role::kLeader; }
   store::Engine* engine() const { return process_->engine.get(); }
   uint64_t bytes_applied() const { return process_->bytes_applied; }

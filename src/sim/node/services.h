@@ -52,7 +52,7 @@ class Services final : public server::RaftAccess {
   uint64_t leader_changes() const override { return leader_changes_; }
   Term term() const override { return replica_->core().term(); }
   store::ClusterClock cluster_clock() const override { return replica_->status().clock; }
-  server::Health health() const override { return replica_->judge().health(); }
+  server::Health health() const override { return replica_->health(); }
   uint32_t feature_level() const override;
   bool serves_clients() const override;
 
