@@ -74,7 +74,7 @@ int Main(int argc, char** argv) {
       ->required();
   app.add_option("--html", html,
                  "Draw the operations that violate linearizability in this HTML file");
-  app.add_option("--time-s", time_s,
+  app.add_option("--time-s,--check-time-s", time_s,
                  "Give up after this many seconds; reducing a violation to its smallest part may "
                  "take 10 s more")
       ->transform(CLI::Validator(AsSeconds, ""))

@@ -24,7 +24,7 @@ class DumpExportTest : public DumpTest {
   DumpExportTest() : file_(temp_.path() + "/keys.jsonl") {}
 
   ProgramResult Export(std::vector<std::string> more = {}) {
-    std::vector<std::string> arguments = {"export", "--out", file_, "-o", "json"};
+    std::vector<std::string> arguments = {"export", "--out", file_, "--write-out", "json"};
     arguments.insert(arguments.end(), more.begin(), more.end());
     return Dump(arguments);
   }
@@ -72,6 +72,8 @@ TEST_F(DumpExportTest, HasWhatOnlyTheLogHolds) {
 TEST_F(DumpExportTest, AtAnEarlierPoint) {
   MakeNode();
   Crash();
+  ASSERT_EQ(Export({"--rev", "2"}).exit_code, kExitFine);
+  EXPECT_EQ(Read()->size(), 1u);
   ASSERT_EQ(Export({"--to", "commit"}).exit_code, kExitFine);
   EXPECT_EQ(Read()->size(), 4u);
   ASSERT_EQ(Export({"--to", "revision:2"}).exit_code, kExitFine);

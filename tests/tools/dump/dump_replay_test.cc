@@ -193,6 +193,7 @@ TEST_F(DumpAtTest, BadTimesAreRefused) {
       {{"keys", "--at", "now", "--revision", "2"}, "excludes"},
       {{"history", "a", "--at", "2999-01-01 00:00"}, "in the future"},
       {{"export", "--out", out_, "--at", "now", "--to", "last"}, "--to"},
+      {{"export", "--out", out_, "--rev", "2", "--to", "last"}, "excludes"},
       {{"replay", "--out", out_}, "--to is required"}};
   for (const auto& [arguments, message] : cases) {
     const ProgramResult result = Dump(arguments);

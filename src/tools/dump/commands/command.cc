@@ -22,7 +22,7 @@ int CouldNotRun(const std::string& message) {
 
 Command::Command(CLI::App* parent, const About& about)
     : app_(parent->add_subcommand(about.name, about.description)), shape_(about.shape) {
-  app_->add_option("-o,-w,--output", output_,
+  app_->add_option("-o,-w,--output,--write-out", output_,
                    "text, json (one document) or jsonl (one record per line)")
       ->capture_default_str();
   app_->footer("Example:\n  " + about.example);

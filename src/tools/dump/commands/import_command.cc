@@ -7,6 +7,7 @@
 #include "tools/client/client.h"
 #include "tools/client/password.h"
 #include "tools/client/tls_flags.h"
+#include "tools/ctl/subcommands.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/export_format.h"
 #include "tools/dump/commands/importer.h"
@@ -38,10 +39,10 @@ class ImportCommand : public Command {
     options->add_flag("--partial", partial_, "Also accept an export in which keys are missing");
     options->add_flag("--no-bump-revision", no_bump_revision_,
                       "Don't raise the revision of an empty cluster above the export's");
-    options
-        ->add_option("--command-timeout", timeout_,
-                     "Timeout for each transaction, including retries")
-        ->capture_default_str();
+    client_.command_timeout = std::chrono::seconds(30);
+    ctl::AddDurationOption(options, "--command-timeout", &client_.command_timeout,
+                           "Timeout for each transaction, including retries")
+        ->default_str("30s");
   }
 
   bool has_password() const override { return login_.has_password(); }
@@ -51,12 +52,6 @@ class ImportCommand : public Command {
     RAFTKV_RETURN_IF_ERROR(ctl::SetEndpoints(endpoints_, tls_, &client_));
     RAFTKV_ASSIGN_OR_RETURN(client_.login, ctl::MakeLogin(login_));
     if (client_.login != nullptr) RAFTKV_RETURN_IF_ERROR(client_.login->Prepare());
-    const std::optional<uint64_t> ms = ParseDurationMs(timeout_);
-    if (!ms) {
-      return Status(Code::kInvalidArgument,
-                    "--command-timeout: '" + timeout_ + "' is not a duration (such as 30s)");
-    }
-    client_.command_timeout = std::chrono::milliseconds(*ms);
     return Status::Ok();
   }
 
@@ -65,7 +60,6 @@ class ImportCommand : public Command {
 
   std::string file_;
   std::string endpoints_ = "127.0.0.1:2379";
-  std::string timeout_ = "30s";
   bool overwrite_ = false;
   bool partial_ = false;
   bool no_bump_revision_ = false;

@@ -15,8 +15,11 @@ void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
              "14:03', 14:03 or '1h ago', index:NUMBER (of the log), commit (the commit index "
              "on disk, which may lag behind acknowledged writes) or last (the end of the log)")
           ->type_name("TIME");
+  app->add_option("--revision,--rev", revision_,
+                  "Use the state as of this revision (0: the newest)")
+      ->excludes(to);
   if (to_is_required) {
-    to->required();
+    required_to_ = to;
   } else {
     to->capture_default_str();
     app->add_flag("--replay")->description(kAlwaysReplays);
@@ -30,6 +33,10 @@ void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
 }
 
 Status RebuildFlags::Prepare() {
+  if (required_to_ != nullptr && required_to_->empty() && !revision_) {
+    return InvalidArgument("--to is required, or --rev");
+  }
+  if (revision_.value_or(0) != 0) to_ = "revision:" + std::to_string(*revision_);
   if (to_ == "commit") {
     options_.target = {Target::Kind::kCommit};
   } else if (constexpr std::string_view kIndex = "index:"; to_.starts_with(kIndex)) {

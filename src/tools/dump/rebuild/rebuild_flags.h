@@ -17,7 +17,8 @@ namespace raftkv::tools::dump {
 
 class RebuildFlags {
  public:
-  // Adds --to, --from-snapshot and --scratch-dir. Unless it is required, --to defaults to last.
+  // Adds --to, --rev, --from-snapshot and --scratch-dir. Unless one of the first two is required, --to
+  // defaults to last.
   void AddTo(CLI::App* app, bool to_is_required);
 
   // Reads the options and makes the scratch directory. Call it from Command::Prepare.
@@ -40,6 +41,8 @@ class RebuildFlags {
 
  private:
   std::string to_ = "last";
+  const CLI::Option* required_to_ = nullptr;
+  std::optional<int64_t> revision_;
   std::optional<int64_t> at_ms_;
   std::string scratch_dir_;
   RebuildOptions options_;
