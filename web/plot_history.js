@@ -90,9 +90,7 @@ export class PlotHistory {
         for (const [i, report] of reports.entries()) {
           report.requests.seconds = requests.seconds;
           report.syncs.seconds = syncs.seconds;
-          const point = this.pointOf(report, reports[i - 1]);
-          // The samples of raftkv 0.4 have no start, and are all of its current run.
-          past.push({...point, start: point.start || startOf(line.last)});
+          past.push(this.pointOf(report, reports[i - 1]));
         }
       }
       const unseen = past.filter(({time, start}) => isShown(time + line.offset) &&
@@ -146,7 +144,7 @@ export class PlotHistory {
       for (const {time_ms: time, term} of elections) marks.push({time: Number(time) + offset, id, term: Number(term)});
       for (const {time, term, leads} of points) if (term) sightings.push({time: time + offset, id, term, leads});
     }
-    // Only the winner records an election. If it is down or of an older version, a risen term shows it.
+    // Only the winner records an election. If it is down, a risen term shows it.
     let highest = sightings.sort(byTime)[0]?.term;
     for (const {time, term} of sightings) {
       if (term > highest && !marks.some(mark => mark.term === term)) {

@@ -6,7 +6,7 @@ import {PlotHistory} from "./plot_history.js";
 import {askRecent, secondText} from "./recent.js";
 
 const ASK_PAUSE_MS = 3000;
-const ASKS_MAX = 5;  // in a row, because a member before 0.4 never tells its past
+const ASKS_MAX = 5;  // in a row, because a member that is down does not tell its past
 const MARKS_LISTED_MAX = 12;
 const GREY = "#8896a4";
 const COLORS = ["#2f81d6", "#e08a1e", "#2aa876", "#c45ab3", "#d9534f", "#8a7fd6", "#8c8c3a"];

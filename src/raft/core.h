@@ -431,7 +431,7 @@ class Core {
   Lineage lineage_;
   bool must_store_lineage_ = false;
   std::pair<NodeId, Term> admitted_;  // the last leader that has passed CheckLineage
-  Lineage leader_lineage_;            // of that leader; empty if it runs an older version
+  Lineage leader_lineage_;            // of that leader; empty if it has sent none
   bool is_contradicted_;
   bool holds_campaign_ = false;
 

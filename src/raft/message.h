@@ -117,7 +117,7 @@ struct Message {
   NodeId to;
   Term term;
   MessageBody body;
-  // Older versions send neither of these (lineage.h). Appends and heartbeats have the id, and also the
+  // The sender's term id and outline (lineage.h). Appends and heartbeats have the id, and also the
   // outline until the follower has seen it. Requests for votes have the outline.
   uint64_t term_id = 0;
   LogOutline outline = {};

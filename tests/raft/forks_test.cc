@@ -81,7 +81,7 @@ TEST_F(ForksTest, ASnapshotIsTakenOnlyAfterTheLineage) {
 
 TEST_F(ForksTest, OnlyALeaderWithTheCommittedEntriesEndsAContradiction) {
   Hear(2, Kept().With({Index(9), Term(4), 44}));
-  core_.Step({NodeId(3), NodeId(1), Term(5), Heartbeat{}});  // of an older version
+  core_.Step({NodeId(3), NodeId(1), Term(5), Heartbeat{}});  // without a lineage
   EXPECT_TRUE(core_.is_contradicted());
   Hear(3, Kept().With({Index(10), Term(6), 66}));
   EXPECT_FALSE(core_.is_contradicted());

@@ -132,8 +132,8 @@ def test_plots_and_slow_requests_outlast_a_crash(page, make_cluster):
     assert uptime_s <= time.time() - killed
 
 
-def test_plots_take_members_of_older_versions_and_with_wrong_clocks(page, node):
-    """The reports of `old` are as 0.4 gives them, and its clock is a day behind."""
+def test_plots_take_members_with_wrong_clocks(page, node):
+    """The clock of `old` is a day behind, and it does not tell of the election that it won."""
     page.open(node, "log")
     marks, old_line = page.run("""return import("./web/plot_history.js").then(({PlotHistory}) => {
         const realNow = Date.now, now = 1e9, day = 86400;
@@ -146,7 +146,8 @@ def test_plots_take_members_of_older_versions_and_with_wrong_clocks(page, node):
           {member: {ID: "old"}, report: report(now - day, {...led(now - day - 90, 3), raftkv_raft_is_leader: 1})},
           {member: {ID: "new"}, report: report(now, led(now - 5000, 3))}, {member: {ID: "down"}}]);
         for (let i = 0; i < 2; ++i) history.addPast([
-          {member_id: "old", reports: [80, 20, 10].map(ago => report(now - day - ago, {}))},
+          {member_id: "old",
+           reports: [80, 20, 10].map(ago => report(now - day - ago, {process_start_time_seconds: now - day - 90}))},
           {member_id: "new", reports: [report(now - 20, led(now - 5000, 2)), report(now - 10, led(now - 5000, 3))]}]);
         const found = [history.marks().map(({time, id, term = 0}) => [now - time / 1000, id, term]),
           history.rows(0).map(row => String(row[1]))];

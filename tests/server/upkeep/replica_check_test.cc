@@ -76,7 +76,7 @@ TEST(CorruptMembersTest, LeasesAreComparedAtTheSameIndex) {
   other.leases_index = Index(51);
   EXPECT_FALSE(Contradict(own, other)) << "an entry between them may have changed a lease";
   other.leases_index = own.leases_index = Index();
-  EXPECT_FALSE(Contradict(own, other)) << "older versions";
+  EXPECT_FALSE(Contradict(own, other)) << "neither names an index";
 }
 
 // A leader of three, made of numbers. What is posted waits until Work.
