@@ -42,14 +42,6 @@ class LeaseApi::RenewalStream final : public StreamCall::Handler,
     FinishOnce(status);
   }
 
-  // Ends the call if this member is too sick to pass renewals on to the leader.
-  void EndIfUnservable() {
-    if (const Status status = api_->CheckRenewalsWork(); !status.ok()) return End(status);
-    const Health health = api_->parts_.path->health();
-    if (health.state != HealthState::kCutOff) return;
-    End(context_.requires_leader ? ErrNoLeader() : ErrorFor(health));
-  }
-
   const RequestContext& context() const { return context_; }
 
  private:
@@ -86,7 +78,7 @@ class LeaseApi::RenewalStream final : public StreamCall::Handler,
     api_->Renew(spec_, context_, renewal.id,
                 std::bind_front(&RenewalStream::OnRenewed, shared_from_this(), renewal));
     // The stream may be newer than the verdict, or the lease thread may have got stuck since.
-    EndIfUnservable();
+    if (api_->parts_.path->health().misses_changes()) api_->EndUnservableStreams();
     ReadNext();
   }
 
@@ -262,7 +254,12 @@ Status LeaseApi::CheckRenewalsWork() const {
 }
 
 void LeaseApi::EndUnservableStreams() {
-  for (const auto& stream : Streams()) stream->EndIfUnservable();
+  if (const Status status = CheckRenewalsWork(); !status.ok()) {
+    for (const auto& stream : Streams()) stream->End(status);
+  } else if (const Health health = parts_.path->health(); health.state == HealthState::kCutOff) {
+    for (const auto& stream : Streams())
+      stream->End(stream->context().requires_leader ? ErrNoLeader() : ErrorFor(health));
+  }
 }
 
 void LeaseApi::StopStreams() {
