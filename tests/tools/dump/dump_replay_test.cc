@@ -194,6 +194,7 @@ TEST_F(DumpAtTest, BadTimesAreRefused) {
       {{"history", "a", "--at", "2999-01-01 00:00"}, "in the future"},
       {{"export", "--out", out_, "--at", "now", "--to", "last"}, "--to"},
       {{"export", "--out", out_, "--rev", "2", "--to", "last"}, "excludes"},
+      {{"export", "--out", out_, "--rev", ""}, "--revision"},
       {{"replay", "--out", out_}, "--to is required"}};
   for (const auto& [arguments, message] : cases) {
     const ProgramResult result = Dump(arguments);
