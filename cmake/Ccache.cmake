@@ -5,10 +5,10 @@ if(RAFTKV_CCACHE)
   set(CMAKE_UNITY_BUILD_RELOCATABLE ON)
   set(CMAKE_CXX_COMPILER_LAUNCHER
       ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} CCACHE_NOHASHDIR=1
-      CCACHE_DEPEND=1  # spares each unit a second run of the preprocessor
+      CCACHE_DEPEND=1  # Without this, ccache runs the preprocessor before each compilation.
       CCACHE_SLOPPINESS=pch_defines,time_macros  # lets it keep what uses a precompiled header
       ${RAFTKV_CCACHE})
-  # The compiler still gets absolute paths, which __FILE__ would otherwise put into each result.
+  # In depend mode, the compiler gets absolute paths. This keeps them out of __FILE__, and so out of cached objects.
   add_compile_options(-fmacro-prefix-map=${CMAKE_SOURCE_DIR}/=)
 endif()
 

@@ -22,7 +22,7 @@ foreach(kind product test)
   # A timestamp in the precompiled header would make ccache miss every file that uses it.
   target_compile_options(${holder} PRIVATE -pthread "SHELL:-Xclang -fno-pch-timestamp")
   # Clang stores paths in it that begin with $PWD. With this one they are right in every checkout that gets the
-  # header from ccache. In its depend mode, ccache would give clang absolute paths.
+  # header from ccache. Depend mode is off here, because it would give clang absolute paths.
   set(launcher ${CMAKE_CXX_COMPILER_LAUNCHER})
   list(REMOVE_ITEM launcher CCACHE_DEPEND=1)
   set_property(TARGET ${holder} PROPERTY CXX_COMPILER_LAUNCHER env PWD=/proc/self/cwd ${launcher})

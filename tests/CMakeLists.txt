@@ -10,7 +10,7 @@ if(NOT TARGET GTest::gmock OR NOT benchmark_FOUND)
   return()
 endif()
 
-# GNU ld takes seconds for each program that has the large libraries in it.
+# The tests link with mold, because GNU ld takes seconds for each program that links RocksDB and gRPC statically.
 if(RAFTKV_STATIC)
   set(CMAKE_LINKER_TYPE MOLD)
 endif()
