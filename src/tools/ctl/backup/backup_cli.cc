@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "tools/ctl/members/member_choice.h"
+#include "tools/ctl/members/member_heal.h"
 
 namespace raftkv::tools::ctl {
 

@@ -9,15 +9,12 @@
 #include <optional>
 #include <thread>
 
-#include "common/utf8.h"
 #include "datadir/force_new_cluster.h"
 #include "datadir/markers.h"
 #include "datadir/open.h"
 #include "etcd/data_directory.h"
-#include "recovery.grpc.pb.h"
 #include "store/engine/directory_lock.h"
 #include "tools/ctl/call.h"
-#include "tools/ctl/members/member_choice.h"
 #include "tools/ctl/subcommands.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
@@ -183,26 +180,6 @@ int RecoverRunning(const Output& output, const std::vector<std::string>& directo
   return kExitOk;
 }
 
-int HealById(Client* client, const Output& output, uint64_t id) {
-  constexpr const char* kCommand = "member heal";
-  raftkvpb::HealRequest request;
-  request.set_id(id);
-  etcdserverpb::MemberAddResponse response;
-  const CallResult result =
-      client->Change(Bind<raftkvpb::Recovery>(&raftkvpb::Recovery::Stub::Heal, request, &response));
-  if (result.code == grpc::StatusCode::UNIMPLEMENTED) {
-    return Fail(output, kCommand, "this server can't do that; use member remove and member add");
-  }
-  if (const int code = Report(result, kCommand, output); code != kExitOk) return code;
-  *output.out << "Member " << IdText(request.id()) << " is replaced by member "
-              << IdText(response.member().id()) << " at the same address, which "
-              << (response.member().is_standby() ? "stays a standby"
-                                                 : "votes once it has caught up")
-              << ".\nIf its node is not "
-                 "running, start it as usual. It sets its old data aside by itself.\n";
-  return kExitOk;
-}
-
 }  // namespace
 
 int RunRecover(const Output& output, const RecoverFlags& flags) {
@@ -254,36 +231,6 @@ int RunRollback(const Output& output, const std::string& data_dir,
                 << datadir::kRollbackMarker << "\n";
   }
   return kExitOk;
-}
-
-int RunMemberHeal(Client* client, const Output& output, const std::string& member) {
-  etcdserverpb::MemberListResponse list;
-  if (!member.empty()) {
-    const int code = Report(ListMembers(client, &list), "member heal", output);
-    if (code != kExitOk) return code;
-  }
-  const StatusOr<uint64_t> id = ChooseMember(list, member);
-  const bool is_listed =
-      id.ok() && std::ranges::count(list.members(), *id, &etcdserverpb::Member::id) > 0;
-  // A node of another history need not be a member, but the leader may have seen it.
-  if (!is_listed && !member.empty() && IsUtf8(member) && !AreNamesHidden(list)) {
-    raftkvpb::HealRequest request;
-    request.set_name(member);
-    etcdserverpb::MemberAddResponse response;
-    const CallResult result = client->Change(
-        Bind<raftkvpb::Recovery>(&raftkvpb::Recovery::Stub::Heal, request, &response));
-    if (result.code != grpc::StatusCode::NOT_FOUND &&
-        result.code != grpc::StatusCode::UNIMPLEMENTED) {
-      if (const int code = Report(result, "member heal", output); code != kExitOk) return code;
-      *output.out << EscapeText(member) << " gives up its own history, and joins as member "
-                  << IdText(response.member().id())
-                  << ".\nIf its node is not running, start it as usual. It sets its old data aside "
-                     "by itself.\n";
-      return kExitOk;
-    }
-  }
-  return WithMember(client, output, "member heal", member,
-                    std::bind_front(HealById, client, output));
 }
 
 }  // namespace raftkv::tools::ctl

@@ -1,4 +1,4 @@
-// Recovers from a lost majority, a lost site or a rollback, and heals a member.
+// Recovers from a lost majority, a lost site or a rollback.
 // Every function prints and returns the exit code.
 #pragma once
 
@@ -34,7 +34,5 @@ int RunTakeover(const Output& output, const TakeoverFlags& flags);
 // Leaves the choice in the directory, where the node finds it at once or at its next start.
 int RunRollback(const Output& output, const std::string& data_dir,
                 datadir::RollbackChoice::Kind choice);
-
-int RunMemberHeal(Client* client, const Output& output, const std::string& member);
 
 }  // namespace raftkv::tools::ctl
