@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "common/errors/reason.h"
 #include "store/records/rules.h"
 
 namespace raftkv::server {
