@@ -64,7 +64,7 @@ def _remove(store: Store, learner: systems.Node) -> None:
     store.nodes.remove(learner)
     shutil.rmtree(store.directory / learner.name)
     member = next(each for each in store.server.client.members().members if each.name != store.node.name)
-    store.ctl("member", "remove", f"{member.ID:x}")
+    store.ctl("member", "remove", f"{member.ID:x}", "--yes")
 
 
 def _restart(store: Store, flags: dict[str, str]) -> None:

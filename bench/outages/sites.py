@@ -84,7 +84,7 @@ def switch_sites(trial: Trial) -> None:
     with trial.load(rate=25):
         for site in ("west", "east"):
             time.sleep(2)
-            raftkvctl(east, "site", "switch", site)
+            raftkvctl(east, "site", "switch", site, "--yes")
         time.sleep(3)
     # Each client by itself: those of the other site must not hide its pause.
     trial.figures["pause"] = max(

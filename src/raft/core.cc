@@ -338,7 +338,7 @@ std::vector<PeerStatus> Core::Peers() const {
   std::vector<PeerStatus> peers;
   for (const auto& [peer, progress] : peers_) {
     peers.push_back({peer, progress.match(), progress.next(), ContactWith(progress),
-                     progress.state_name(), membership().IsLearner(peer)});
+                     progress.state_name(), membership().IsLearner(peer), progress.read_round});
   }
   return peers;
 }

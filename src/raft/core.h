@@ -176,6 +176,7 @@ struct PeerStatus {
   Contact contact = Contact::kAwaited;  // kSilent after an election timeout
   std::string_view state;               // "probe", "replicate" or "snapshot"
   bool learner = false;
+  uint64_t round = 0;  // the last round of heartbeats that it has answered (Core::CallRoll)
 };
 
 // Runs Raft for one node. Not thread-safe; owned by the raft thread. Never blocks, except while
@@ -207,6 +208,10 @@ class Core {
   // kNotLeader: no leader is known. A follower asks its leader; if a message is lost, the read
   // fails after an election timeout.
   StatusOr<ReadToken> ReadIndex();
+
+  // Sends a round of heartbeats now, and returns its number. A follower whose PeerStatus::round has
+  // reached that number was running after this call. Call it only while this node leads.
+  uint64_t CallRoll();
 
   // Hands leadership to `target` (thesis 3.10), or to the most caught-up voter if `target` is none.
   // Gives up after an election timeout. Errors: kNotLeader; kFailedPrecondition: `target` does not

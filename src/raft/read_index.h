@@ -41,6 +41,8 @@ class LeaderReads {
   // Starts the next round; its reads will be served at `commit`, which must be an entry of the
   // leader's term or follow one.
   void StartRound(Index commit);
+  // Starts a round for which no read waits. It also confirms the reads that are in flight.
+  void StartEmptyRound() { ++round_; }
   // Returns the number of the last round that was started, or 0. Heartbeats carry this number.
   uint64_t round() const { return round_; }
   // Reports that a quorum has confirmed the rounds up to `round`. Returns the reads that may now be

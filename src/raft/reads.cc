@@ -34,6 +34,12 @@ void Core::StartReads() {
   ConfirmReads();  // a sole voter is a quorum
 }
 
+uint64_t Core::CallRoll() {
+  leader_reads_.StartEmptyRound();
+  BroadcastHeartbeat();
+  return leader_reads_.round();
+}
+
 void Core::ConfirmReads() {
   const uint64_t round = QuorumValue(membership(), [this](NodeId voter) {
     if (voter == id() || Mutated(Mutation::kReadWithoutRound)) return leader_reads_.round();

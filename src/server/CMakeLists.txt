@@ -19,7 +19,7 @@ raftkv_library(raftkv_server_decoders
 
 # One member, and its watches, without threads and network: the simulator runs them too.
 raftkv_library(raftkv_replica
-  SOURCES replica/member_changes.cc replica/member_rules.cc replica/replica.cc
+  SOURCES replica/change_safety.cc replica/member_changes.cc replica/member_rules.cc replica/replica.cc
           replica/replica_members.cc replica/replica_reads.cc replica/round_pacer.cc replica/send_pacer.cc
           replica/replica_forwards.cc replica/succession.cc replica/backlog.cc lease/lease_backlog.cc
           watch/event_encoder.cc watch/event_memory.cc watch/history_pass.cc watch/shared_pieces.cc watch/large_revision.cc

@@ -395,19 +395,27 @@ void Faults::ChangeMembership(Rng* rng) {
       return Status(Code::kFailedPrecondition, "there is nothing to change");
     return target;
   };
-  const Index before = leader->node.core().config_index();
   const bool was_voter = leader->node.core().membership().IsVoter(id);
+  const auto is_proposed = std::make_shared<bool>(false);
+  const auto note_proposal = [=, this](Index before) {
+    if (!leader->node.up() || leader->node.core().config_index() == before) return;
+    if (std::exchange(*is_proposed, true)) return;
+    world_->Count(Fault::kMembership);
+    Truth* const data = host->truth();
+    if (removes && was_voter && data != nullptr && data->cluster == leader->cluster())
+      data->is_being_removed = true;
+    if (alone && plan_.of(Fault::kIsolate) > 0) Isolate(leader, alone_us);
+  };
+  // The leader may first wait for its members. It proposes in a turn in which it computes the change.
+  const auto noted_change = [=, this](const server::ClusterView& view) {
+    world_->At(0, std::bind_front(note_proposal, leader->node.core().config_index()));
+    return change(view);
+  };
   leader->Do([&] {
-    leader->node.ChangeMembers(change, [this](const StatusOr<Membership>& changed) {
+    leader->node.ChangeMembers(noted_change, [this](const StatusOr<Membership>& changed) {
       if (changed.ok()) ++world_->summary.configs;
     });
   });
-  if (!leader->node.up() || leader->node.core().config_index() == before) return;
-  world_->Count(Fault::kMembership);
-  Truth* const data = host->truth();
-  if (removes && was_voter && data != nullptr && data->cluster == leader->cluster())
-    data->is_being_removed = true;
-  if (alone && plan_.of(Fault::kIsolate) > 0) Isolate(leader, alone_us);
 }
 
 // As a leader does whose flags ask for it. Fewer sessions than there are clients, and times shorter

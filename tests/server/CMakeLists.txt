@@ -23,7 +23,7 @@ raftkv_test(admission_test
   DEPENDS raftkv_server raftkv_store_harness wal_testing)
 raftkv_test(health_test
   SOURCES health/health_judge_test.cc health/work_judge_test.cc health/work_meter_test.cc
-          health/leader_preference_test.cc replica/site_rules_test.cc replica/term_times_test.cc
+          health/leader_preference_test.cc replica/change_safety_test.cc replica/site_rules_test.cc replica/term_times_test.cc
   DEPENDS raftkv_replica)
 raftkv_test(long_use_test
   SOURCES lease/fair_expiry_test.cc space/growth_test.cc

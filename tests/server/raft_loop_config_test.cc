@@ -142,6 +142,9 @@ TEST_F(RaftLoopTest, ANewLeaderWaitsForNewsOfTheMembersThatAChangeNeeds) {
   auto removed = node.Change([](const ClusterView& view) { return RemoveMember(view, NodeId(3)); });
   ASSERT_EQ(removed.wait_for(10 * options_.tick), std::future_status::timeout);
   node.Hear(NodeId(2), Term(6), raft::AppendResponse{.match = Index(1)});
+  ASSERT_EQ(removed.wait_for(10 * options_.tick), std::future_status::timeout)
+      << "that response may be older than the request";
+  node.Hear(NodeId(2), Term(6), raft::HeartbeatResponse{.read_round = 1});
   ASSERT_TRUE(second.WaitFor([](const auto& frame) {
     const peer::v1::AppendRequest& append = frame.append_request();
     return append.previous().index() == 1 && append.entries_size() == 1;

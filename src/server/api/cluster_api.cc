@@ -8,11 +8,11 @@
 #include <utility>
 
 #include "common/errors/reason.h"
+#include "common/formats/terminal.h"
 #include "common/identity.h"
 #include "common/random_id.h"
 #include "common/utf8.h"
 #include "server/replica/member_rules.h"
-#include "server/replica/site_rules.h"
 #include "start/rules.h"
 
 namespace raftkv::server {
@@ -99,6 +99,9 @@ etcdserverpb::MemberListResponse ClusterApi::Members() const {
   etcdserverpb::MemberListResponse response;
   path_->FillCurrentHeader(response.mutable_header());
   for (etcdserverpb::Member& member : Describe(AppliedConfiguration())) {
+    // etcd's clients drop learners from their endpoints, because those serve nothing. A standby serves
+    // all, and after a takeover it is the only way to the cluster.
+    if (member.is_standby()) member.clear_islearner();
     *response.add_members() = std::move(member);
   }
   return response;
@@ -132,7 +135,7 @@ Status ClusterApi::AskLeader(const RequestContext& context, MemberCall call) con
 
 template <typename Request, typename Response>
 void ClusterApi::Change(const char* method, const Request& request, const RequestContext& context,
-                        ConfigChange change, Done<Response> done) {
+                        ConfigChange change, Done<Response> done, ChangeTerms terms) {
   if (Status status = path_->CheckVoting(); !status.ok()) return done(std::move(status), {});
   // Asking the leader takes its time, which is not for the raft thread.
   raft_loop_->ChangeMembers(
@@ -142,8 +145,10 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
           Response response;
           if (result.ok()) {
             path_->FillCurrentHeader(response.mutable_header());
-            for (etcdserverpb::Member& member : Describe(*result)) {
-              *response.add_members() = std::move(member);
+            if constexpr (requires { response.add_members(); }) {
+              for (etcdserverpb::Member& member : Describe(*result)) {
+                *response.add_members() = std::move(member);
+              }
             }
             done(Status::Ok(), std::move(response));
             return;
@@ -155,7 +160,8 @@ void ClusterApi::Change(const char* method, const Request& request, const Reques
           }
           done(std::move(status), std::move(response));
         });
-      });
+      },
+      std::move(terms));
 }
 
 void ClusterApi::MemberAdd(etcdserverpb::MemberAddRequest request, const RequestContext& context,
@@ -213,12 +219,54 @@ ConfigChange ClusterApi::ToChange(const raftkvpb::SiteChange& request, NodeId fr
     for (const raftkvpb::MemberIds& rank : request.prefer().ranks()) ranks.push_back(ToIds(rank));
     return [ranks](const ClusterView& view) { return PreferLeaders(view, ranks); };
   }
-  const auto& sites = request.switch_to().sites();
-  SiteSwitch wanted{{sites.begin(), sites.end()}, request.switch_to().force()};
-  wanted.silent = ToIds(request.switch_to().silent());
+  return [wanted = ToSwitch(request.switch_to())](const ClusterView& view) {
+    return SwitchSites(view, wanted);
+  };
+}
+
+SiteSwitch ClusterApi::ToSwitch(const raftkvpb::SiteChange::Switch& request) const {
+  return {{request.sites().begin(), request.sites().end()}, request.force(), Names()};
+}
+
+std::map<NodeId, std::string> ClusterApi::Names() const {
+  std::map<NodeId, std::string> names;
   for (const etcdserverpb::Member& member : store_->Members())
-    wanted.names[NodeId(member.id())] = member.name();
-  return [wanted](const ClusterView& view) { return SwitchSites(view, wanted); };
+    names[NodeId(member.id())] = EscapeControls(member.name());
+  return names;
+}
+
+void ClusterApi::Preview(raftkvpb::PreviewRequest request, const RequestContext& context,
+                         Done<raftkvpb::PreviewResponse> done) {
+  if (request.ByteSizeLong() > kChangeBytesMax) return done(ErrRequestTooLarge(), {});
+  ChangeTerms terms{.is_preview = true, .names = Names()};
+  for (const etcdserverpb::AlarmMember& alarm : store_->Alarms()) {
+    if (alarm.alarm() == etcdserverpb::CORRUPT) terms.damaged.insert(NodeId(alarm.memberid()));
+  }
+  std::set<NodeId> joining;
+  for (const std::string& name : request.joining())
+    terms.names[*joining.insert(NodeId(RandomId())).first] = EscapeControls(name);
+  const auto change = [request, joining, wanted = ToSwitch(request.switch_to())](
+                          ClusterView view) -> StatusOr<Membership> {
+    if (request.has_switch_to()) return SwitchSites(view, wanted);
+    if (request.promoted() != 0) return PromoteMember(view, NodeId(request.promoted()));
+    if (request.has_update()) {
+      const auto& urls = request.update().peerurls();
+      return UpdateMember(view, NodeId(request.update().id()), {urls.begin(), urls.end()});
+    }
+    for (const uint64_t id : request.leaving()) {
+      RAFTKV_ASSIGN_OR_RETURN(view.membership, RemoveMember(view, NodeId(id)));
+    }
+    view.membership.voters.insert(joining.begin(), joining.end());
+    return view.membership;
+  };
+  const Done<raftkvpb::PreviewResponse> answer =
+      [this, done = std::move(done)](Status status, raftkvpb::PreviewResponse&& response) {
+        if (status.code() != kLessSafe) return done(std::move(status), std::move(response));
+        path_->FillCurrentHeader(response.mutable_header());
+        response.set_risk(AsProtoText(status.message()));
+        done(Status::Ok(), std::move(response));
+      };
+  Change("/raftkvpb.Members/Preview", request, context, change, answer, std::move(terms));
 }
 
 void ClusterApi::ChangeSites(raftkvpb::SiteChange request, const RequestContext& context,

@@ -1,7 +1,9 @@
 // Serves etcd's Cluster service, which lists and changes the members and their addresses.
 #pragma once
 
+#include <map>
 #include <mutex>
+#include <string>
 #include <vector>
 
 #include "cluster.pb.h"
@@ -15,6 +17,7 @@
 #include "server/config/options.h"
 #include "server/loop/raft_loop.h"
 #include "server/net/member_client.h"
+#include "server/replica/site_rules.h"
 #include "start/facts.h"
 #include "store/kv_store.h"
 
@@ -46,6 +49,8 @@ class ClusterApi {
             Done<etcdserverpb::MemberAddResponse> done);
   void ChangeSites(raftkvpb::SiteChange request, const RequestContext& context,
                    Done<etcdserverpb::MemberAddResponse> done);
+  void Preview(raftkvpb::PreviewRequest request, const RequestContext& context,
+               Done<raftkvpb::PreviewResponse> done);
   // Lets Heal know of the nodes that were seen with another history. Call it before serving.
   using ForeignNodes = std::function<std::vector<start::Standing>()>;
   void SetForeignNodes(ForeignNodes nodes) { foreign_nodes_ = std::move(nodes); }
@@ -74,10 +79,12 @@ class ClusterApi {
   // Carries out `change` here if this node leads. Otherwise calls `method` on the leader.
   template <typename Request, typename Response>
   void Change(const char* method, const Request& request, const RequestContext& context,
-              ConfigChange change, Done<Response> done);
+              ConfigChange change, Done<Response> done, ChangeTerms terms = {});
   // Blocks.
   Status AskLeader(const RequestContext& context, MemberCall call) const;
   ConfigChange ToChange(const raftkvpb::SiteChange& request, NodeId fresh) const;
+  SiteSwitch ToSwitch(const raftkvpb::SiteChange::Switch& request) const;
+  std::map<NodeId, std::string> Names() const;
   etcdserverpb::MemberListResponse Members() const;
 
   const ServerOptions options_;

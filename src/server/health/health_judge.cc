@@ -251,6 +251,14 @@ bool HealthJudge::IsFit(NodeId id) const {
          !note->has_handed_over;
 }
 
+bool HealthJudge::IsStuck(NodeId id) const {
+  const auto found = peers_.find(id);
+  if (found == peers_.end()) return false;
+  const std::optional<HealthNote>& note = found->second.note;
+  // One that has missed its leader is stuck too, but only until the next heartbeat.
+  return note && note->state == HealthState::kStuck && note->hears_leader;
+}
+
 HealthNote HealthJudge::LastNoteTo(NodeId id) const {
   const auto found = peers_.find(id);
   return found == peers_.end() ? HealthNote() : found->second.told;

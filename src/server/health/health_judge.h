@@ -63,6 +63,8 @@ class HealthJudge {
 
   // Returns whether another member has said that it is well and up to date, and hears this one.
   bool IsFit(NodeId id) const;
+  // Returns whether another member has said that its work hangs.
+  bool IsStuck(NodeId id) const;
   // Returns the note that was last sent to a member.
   HealthNote LastNoteTo(NodeId id) const;
 

@@ -110,9 +110,10 @@ void RaftLoop::Pass(ReplayWaiter&& waiter) {
     waiter.read.ready(ErrStopped());
 }
 
-void RaftLoop::ChangeMembers(ConfigChange change, ConfigDone done) {
+void RaftLoop::ChangeMembers(ConfigChange change, ConfigDone done, ChangeTerms terms) {
   const Clock::time_point deadline = Clock::now() + options_.request_timeout;
-  if (!Post([=, this] { replica_.ChangeMembers(change, done, deadline); })) done(ErrStopped());
+  if (!Post([=, this] { replica_.ChangeMembers(change, done, terms, deadline); }))
+    done(ErrStopped());
 }
 
 void RaftLoop::TransferLeadership(NodeId target, std::function<void(Status)> done,

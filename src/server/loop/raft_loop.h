@@ -99,8 +99,8 @@ class RaftLoop final : public RaftAccess, private ReplicaIo {
   // Changes the membership. `change` runs on the raft thread and computes the new configuration
   // from the current one. `done` is called there too: with the new configuration once it is
   // committed and applied on this node, or with an error. The error is ErrNotLeader if this node
-  // does not lead, `change`'s own error, or kOutcomeUnknown if the change may still happen.
-  void ChangeMembers(ConfigChange change, ConfigDone done);
+  // does not lead, `change`'s or JudgeChange's error, or kOutcomeUnknown if the change may still happen.
+  void ChangeMembers(ConfigChange change, ConfigDone done, ChangeTerms terms = {});
 
   // Deletes the log entries up to `index` (see raft::Core::CutLog).
   void CutLog(Index index);

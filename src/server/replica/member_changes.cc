@@ -8,22 +8,36 @@
 namespace raftkv::server {
 namespace {
 
-// Whether the change is refused only for want of members that were not heard of yet in this term.
-bool IsUndecided(const ConfigChange& change, ClusterView view) {
-  if (view.awaited.empty()) return false;
-  view.active.merge(view.awaited);
-  return change(view).ok();
+// Returns the new configuration, or why the change is refused. Returns nothing while that depends on
+// members that may still respond.
+std::optional<StatusOr<Membership>> Decide(const ConfigChange& change, const ChangeTerms& terms,
+                                           const ClusterView& view) {
+  const StatusOr<Membership> target = change(view);
+  if (!view.awaited.empty()) {
+    ClusterView hoped = view;
+    hoped.active.merge(hoped.awaited);
+    const StatusOr<Membership> other = change(hoped);
+    if (other.status() != target.status() || (target.ok() && *other != *target))
+      return std::nullopt;
+  }
+  if (!target.ok()) return target;
+  const Status verdict = JudgeChange(view, *target, terms);
+  if (verdict.ok()) return target;
+  if (!view.awaited.empty()) return std::nullopt;
+  return StatusOr<Membership>(verdict);
 }
 
 }  // namespace
 
-ClusterView MemberChanges::View() const {
+ClusterView MemberChanges::View(uint64_t roll) const {
   ClusterView view;
   view.membership = core_->membership();
   view.active.insert(core_->id());
   for (const raft::PeerStatus& peer : core_->Peers()) {
-    if (peer.contact == raft::Contact::kHeard) view.active.insert(peer.id);
-    if (peer.contact == raft::Contact::kAwaited) view.awaited.insert(peer.id);
+    if (peer.contact == raft::Contact::kSilent) continue;
+    const bool has_responded = peer.contact == raft::Contact::kHeard && peer.round >= roll;
+    (has_responded ? view.active : view.awaited).insert(peer.id);
+    if (judge_->IsStuck(peer.id)) view.stuck.insert(peer.id);
   }
   for (const NodeId id : view.membership.All()) {
     if (id == core_->id() || core_->IsCaughtUp(id)) view.caught_up.insert(id);
@@ -32,12 +46,13 @@ ClusterView MemberChanges::View() const {
   return view;
 }
 
-void MemberChanges::Begin(ConfigChange change, ConfigDone done, Clock::time_point deadline) {
+void MemberChanges::Begin(ConfigChange change, ConfigDone done, ChangeTerms terms,
+                          Clock::time_point deadline) {
   if (core_->role() != raft::Role::kLeader) {
     done(ErrNotLeader());
     return;
   }
-  waiting_.push_back({std::move(change), std::move(done), deadline, {}});
+  waiting_.push_back({std::move(change), std::move(done), deadline, std::move(terms)});
   StartWaiting();
 }
 
@@ -49,19 +64,24 @@ void MemberChanges::StartWaiting() {
       waiting_.pop_front();
       continue;
     }
+    if (next.roll == 0) next.roll = core_->CallRoll();
     // Made from the configuration as it is now: another change may have come before.
-    const ClusterView view = View();
-    StatusOr<Membership> target = next.change(view);
-    if (!target.ok()) {
-      // Each of them is heard of or silent by the time this node has led for an election timeout.
-      if (IsUndecided(next.change, view)) return;
-      next.done(target.status());
+    const auto decided = Decide(next.change, next.terms, View(next.roll));
+    if (!decided) return;
+    const StatusOr<Membership>& target = *decided;
+    if (!target.ok() || next.terms.is_preview) {
+      next.done(target);
       waiting_.pop_front();
       continue;
     }
     const StatusOr<LogPosition> position = core_->ProposeConfig(*target);
     if (position.ok()) {
-      LogInfo("configuration proposed index={} {}", position->index.value(), ToString(*target));
+      if (next.promotes.none()) {
+        LogInfo("configuration proposed index={} {}", position->index.value(), ToString(*target));
+      } else {
+        LogInfo("promoting member={:x} index={}: it has caught up", next.promotes.value(),
+                position->index.value());
+      }
       next.position = *position;
       under_way_ = std::move(next);
       waiting_.pop_front();
@@ -113,16 +133,22 @@ void MemberChanges::OnTick(Clock::time_point now) {
     change.done(ErrTimeout());
     return true;
   });
+  PromoteIfDue(now);
+}
+
+// If the promotion is refused, or takes too long, a later tick asks again.
+void MemberChanges::PromoteIfDue(Clock::time_point now) {
+  constexpr std::chrono::seconds kPatience(10);
   if (core_->role() != raft::Role::kLeader || core_->membership().learners.empty()) return;
-  const ClusterView view = View();
-  const NodeId learner = LearnerToPromote(view);
+  if (!waiting_.empty() || under_way_) return;
+  const NodeId learner = LearnerToPromote(View());
   if (learner.none()) return;
-  // Refused while another change is under way: the next tick asks again.
-  const StatusOr<LogPosition> position = core_->ProposeConfig(PromoteMember(view, learner).value());
-  if (position.ok()) {
-    LogInfo("promoting member={:x} index={}: it has caught up", learner.value(),
-            position->index.value());
-  }
+  const auto promote = [learner](const ClusterView& view) -> StatusOr<Membership> {
+    if (!view.membership.InfoOf(learner).promote) return ErrNotLearner();
+    return PromoteMember(view, learner);
+  };
+  waiting_.push_back({promote, [](const auto&) {}, now + kPatience, {}, learner});
+  StartWaiting();
 }
 
 void MemberChanges::FailAll(const Status& status) {

@@ -1,4 +1,4 @@
-// Carries out membership changes: proposes them one after the other and reports their results.
+// Carries out membership changes: judges and proposes them one after the other, and reports their results.
 #pragma once
 
 #include <chrono>
@@ -9,7 +9,7 @@
 #include "common/status.h"
 #include "raft/core.h"
 #include "server/health/health_judge.h"
-#include "server/replica/member_rules.h"
+#include "server/replica/change_safety.h"
 
 namespace raftkv::server {
 
@@ -20,9 +20,9 @@ using ConfigChange = std::function<StatusOr<Membership>(const ClusterView&)>;
 // on the raft thread.
 using ConfigDone = std::function<void(StatusOr<Membership>)>;
 
-// Runs one change at a time, while the others wait. Only the raft thread uses it. After an
-// election, a change that requires running members also waits until the new leader knows which ones
-// run.
+// Runs one change at a time, while the others wait. Only the raft thread uses it. A member counts
+// as alive only if it has responded since the change was asked for. So a change that depends on a
+// member waits for a round of heartbeats, or until that member has been silent for an election timeout.
 class MemberChanges {
  public:
   using Clock = std::chrono::steady_clock;
@@ -30,11 +30,12 @@ class MemberChanges {
   // Creates an empty queue of changes. Both arguments must outlive this object.
   MemberChanges(raft::Core* core, const HealthJudge* judge) : core_(core), judge_(judge) {}
 
-  // Call it only while this node leads.
-  ClusterView View() const;
+  // Call it only while this node leads. Members are active once they have answered the round of
+  // heartbeats with the number `roll`; with 0, if they were heard lately.
+  ClusterView View(uint64_t roll = 0) const;
 
   // Starts a change, or queues it. Without leadership it does nothing and reports kNotLeader.
-  void Begin(ConfigChange change, ConfigDone done, Clock::time_point deadline);
+  void Begin(ConfigChange change, ConfigDone done, ChangeTerms terms, Clock::time_point deadline);
   // Reports completed changes and starts waiting ones. Call it after each turn of the raft loop.
   void OnTurn();
   // Promotes learners that were added to become voters, and fails changes whose time is up. Call it
@@ -51,7 +52,10 @@ class MemberChanges {
     ConfigChange change;
     ConfigDone done;
     Clock::time_point deadline;
-    LogPosition position;  // of its first entry, once proposed
+    ChangeTerms terms;
+    NodeId promotes = {};       // set if the leader itself has begun the change
+    uint64_t roll = 0;          // the round of heartbeats that was sent for it
+    LogPosition position = {};  // of its first entry, once proposed
   };
 
   // Holds a change that is committed, but not applied on this node yet.
@@ -63,6 +67,7 @@ class MemberChanges {
   };
 
   void StartWaiting();
+  void PromoteIfDue(Clock::time_point now);
 
   raft::Core* const core_;
   const HealthJudge* const judge_;

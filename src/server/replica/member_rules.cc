@@ -21,27 +21,6 @@ bool UrlIsTaken(const Membership& membership, NodeId self, const std::vector<std
   return false;
 }
 
-bool HasReplacedAnother(const Membership& membership, const MemberInfo& member) {
-  return std::ranges::any_of(membership.info, [&](const auto& other) {
-    return membership.removed.contains(other.first) && other.second.peer_urls == member.peer_urls;
-  });
-}
-
-// Members that are being healed count as missing voters, so that damaged members take turns.
-bool CanSpare(const ClusterView& view, NodeId id) {
-  if (!view.membership.IsVoter(id) || Mutated(Mutation::kHealWithoutTurns)) return true;
-  std::set<NodeId> voters = view.membership.voters;
-  std::set<NodeId> active = view.active;
-  active.erase(id);
-  for (const auto& [learner, info] : view.membership.info) {
-    if (!view.membership.IsLearner(learner) || !info.promote) continue;
-    if (!HasReplacedAnother(view.membership, info)) continue;
-    voters.insert(learner);
-    active.erase(learner);
-  }
-  return HasQuorum(voters, active);
-}
-
 // Returns the details for the member at `urls`, as a recovery has recorded them, if it has.
 MemberInfo LeftOutAt(const Membership& members, const std::vector<std::string>& urls) {
   for (const auto& [id, info] : members.info) {
@@ -61,11 +40,6 @@ StatusOr<Membership> Readmit(const ClusterView& view, NodeId fresh,
 }
 
 }  // namespace
-
-bool HasQuorum(const std::set<NodeId>& voters, const std::set<NodeId>& active) {
-  const auto up = std::ranges::count_if(voters, [&](NodeId id) { return active.contains(id); });
-  return static_cast<size_t>(up) > voters.size() / 2;
-}
 
 StatusOr<std::vector<std::string>> CheckPeerUrls(const std::vector<std::string>& urls) {
   std::vector<std::string> out;
@@ -107,11 +81,10 @@ StatusOr<Membership> AddMember(const ClusterView& view, NodeId id,
 StatusOr<Membership> RemoveMember(const ClusterView& view, NodeId id) {
   Membership target = view.membership;
   if (!target.Contains(id)) return ErrMemberNotFound();
-  const bool voted = target.voters.erase(id) > 0;
+  target.voters.erase(id);
   target.learners.erase(id);
   target.removed.insert(id);  // its URLs stay: who comes back with them is told
   if (target.info.contains(id)) target.info[id].ClearPlacement();
-  if (voted && !HasQuorum(target.voters, view.active)) return ErrNotEnoughStarted();
   return target;
 }
 
@@ -133,7 +106,6 @@ StatusOr<Membership> PromoteMember(const ClusterView& view, NodeId id) {
   target.learners.erase(id);
   target.voters.insert(id);
   target.info[id].promote = false;
-  if (!HasQuorum(target.voters, view.active)) return ErrUnhealthy();
   return target;
 }
 
@@ -163,8 +135,6 @@ StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& requ
       ++former_members;
       is_left_behind = is_left_behind || request.left_behind.Contains(id);
       has_come_back = has_come_back || !request.left_behind.info.contains(id);
-    } else if (id == request.running_as && !CanSpare(view, id)) {
-      return Status(Code::kUnavailable, "its vote is needed while others are down or being healed");
     } else if (id != request.running_as && view.active.contains(id)) {
       return Status(Code::kUnavailable, "the member with these peer URLs is still running");
     } else {

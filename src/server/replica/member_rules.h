@@ -1,5 +1,5 @@
-// Decides which membership changes are allowed, and computes the new configuration. These are
-// etcd's checks, as functions of what the leader knows.
+// Computes the new configuration for each change of members, with etcd's checks of the request.
+// Whether the cluster can afford the change is judged in change_safety.h.
 #pragma once
 
 #include <set>
@@ -15,14 +15,12 @@ namespace raftkv::server {
 // Holds what a leader knows when it decides about a change.
 struct ClusterView {
   Membership membership;        // in force
-  std::set<NodeId> active;      // nodes heard from lately, including the leader itself
+  std::set<NodeId> active;      // nodes that have responded, including the leader itself
   std::set<NodeId> caught_up;   // members that can vote without holding up commits
-  std::set<NodeId> awaited;     // not heard from yet, because this leader is new
+  std::set<NodeId> awaited;     // have not responded yet, but are not silent for long either
   std::set<NodeId> unfit = {};  // sick, or far behind in applying (HealthJudge::IsFit)
+  std::set<NodeId> stuck = {};  // they respond, but their work hangs
 };
-
-// Returns whether the nodes in `active` include a majority of `voters`.
-bool HasQuorum(const std::set<NodeId>& voters, const std::set<NodeId>& active);
 
 // Returns the configuration with the new member, or why the change is refused. A new voter is first
 // added as a learner and promoted once it has caught up, so that a member that never starts can't
@@ -31,8 +29,6 @@ bool HasQuorum(const std::set<NodeId>& voters, const std::set<NodeId>& active);
 StatusOr<Membership> AddMember(const ClusterView& view, NodeId id,
                                const std::vector<std::string>& peer_urls, bool learner,
                                size_t learners_max);
-// Returns the configuration without the member. Refuses the change if the remaining active voters
-// would not be a majority, because nothing could be committed any more.
 StatusOr<Membership> RemoveMember(const ClusterView& view, NodeId id);
 StatusOr<Membership> UpdateMember(const ClusterView& view, NodeId id,
                                   const std::vector<std::string>& peer_urls);
@@ -55,7 +51,7 @@ struct HealRequest {
 
 // Works like ReplaceInPlace, for the member that has these URLs. Returns kAlreadyExists if that was
 // done before, and kNotFound if there is none. Returns kUnavailable while another node answers as that
-// member, or while the cluster needs its vote. A member that an operator has removed stays out.
+// member. A member that an operator has removed stays out.
 StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& request);
 
 // Gives the node at `peer_urls` the place of a new member, whether or not it has one now.

@@ -134,8 +134,8 @@ class Replica {
   void TransferLeadership(LeadershipTransfer transfer);
   // Ends that exception, and forgets which preferred members have failed.
   void FollowPreferenceAgain() { preference_.Reset(); }
-  void ChangeMembers(ConfigChange change, ConfigDone done, Time deadline) {
-    member_changes_.Begin(std::move(change), std::move(done), deadline);
+  void ChangeMembers(ConfigChange change, ConfigDone done, ChangeTerms terms, Time deadline) {
+    member_changes_.Begin(std::move(change), std::move(done), std::move(terms), deadline);
   }
   // Deletes the log entries up to `index` (see raft::Core::CutLog).
   void CutLog(Index index) { core_->CutLog(index); }

@@ -40,8 +40,8 @@ std::string NameInErrors(const SiteSwitch& request, NodeId id) {
 }
 
 // Returns why a member can't be counted on as a voter now, or "".
-std::string FindObstacle(const ClusterView& view, const SiteSwitch& request, NodeId id) {
-  if (!view.active.contains(id) || request.silent.contains(id)) return "does not respond";
+std::string FindObstacle(const ClusterView& view, NodeId id) {
+  if (!view.active.contains(id)) return "does not respond";
   if (IsReadyToVote(view, id)) return "";
   return view.caught_up.contains(id) ? "is unhealthy or still applying entries"
                                      : "has not caught up";
@@ -111,7 +111,7 @@ StatusOr<Membership> SwitchSites(const ClusterView& view, const SiteSwitch& requ
   target.learners.clear();
   std::vector<std::string> obstacles;
   for (const NodeId id : now.All()) {
-    const std::string obstacle = chosen.contains(id) ? FindObstacle(view, request, id) : "";
+    const std::string obstacle = chosen.contains(id) ? FindObstacle(view, id) : "";
     if (!obstacle.empty()) obstacles.push_back(NameInErrors(request, id) + " " + obstacle);
     const bool votes = chosen.contains(id) && (obstacle.empty() || now.voters.contains(id));
     (votes ? target.voters : target.learners).insert(id);

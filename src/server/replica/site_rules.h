@@ -37,7 +37,6 @@ struct SiteSwitch {
   // If set, a majority of their members is enough. The others get their votes once they have caught up.
   bool is_forced = false;
   std::map<NodeId, std::string> names = {};  // for errors
-  std::set<NodeId> silent = {};              // whatever the leader has heard lately
 };
 
 // Returns the configuration in which the members of these sites vote, and all others are their standby.

@@ -246,9 +246,11 @@ void SimNode::ReadBarrier(std::function<void(Status)> ready) {
   AfterInput();
 }
 
-void SimNode::ChangeMembers(server::ConfigChange change, server::ConfigDone done) {
+void SimNode::ChangeMembers(server::ConfigChange change, server::ConfigDone done,
+                            server::ChangeTerms terms) {
   const SimEnv::Scope scope(&env_);
-  process_->replica->ChangeMembers(std::move(change), std::move(done), Deadline());
+  process_->replica->ChangeMembers(std::move(change), std::move(done), std::move(terms),
+                                   Deadline());
   AfterInput();
 }
 

@@ -198,7 +198,8 @@ class SimNode : private server::ReplicaIo {
   void Write(uint64_t request, std::string command);
   // Calls `ready` with OK once the node has applied all that was committed before this call.
   void ReadBarrier(std::function<void(Status)> ready);
-  void ChangeMembers(server::ConfigChange change, server::ConfigDone done);
+  void ChangeMembers(server::ConfigChange change, server::ConfigDone done,
+                     server::ChangeTerms terms = {});
   void TransferLeadership(NodeId to);
   // Returns whether the removal of this member is committed. Its process must then end for good.
   bool is_removed() const { return process_->is_removed; }

@@ -14,7 +14,7 @@ raftkv_library(raftkv_ctl
           monitor/doctor.cc monitor/history_findings.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
           monitor/disk_doctor.cc monitor/disk_trial.cc
           backup/backup_cli.cc backup/backup_commands.cc backup/backup_source.cc backup/recovery_commands.cc
-          members/member_set.cc members/member_heal.cc
+          members/member_set.cc members/member_heal.cc members/consent.cc
           backup/backup_target.cc members/member_choice.cc backup/own_series.cc backup/cluster_comparison.cc
           monitor/backup_findings.cc monitor/space_findings.cc
           activity/activity_cli.cc activity/bundle.cc activity/locks_report.cc activity/questions.cc

@@ -7,8 +7,10 @@
 #include "tools/ctl/backup/backup_cli.h"
 #include "tools/ctl/backup/snapshot_commands.h"
 #include "tools/ctl/maintenance_commands.h"
+#include "tools/ctl/members/consent.h"
 #include "tools/ctl/members/member_choice.h"
 #include "tools/ctl/members/member_commands.h"
+#include "tools/ctl/members/member_heal.h"
 #include "tools/ctl/members/member_set.h"
 #include "tools/ctl/sites/site_calls.h"
 #include "tools/ctl/subcommands.h"
@@ -29,6 +31,7 @@ struct AdminCli : Subcommands {
   // The arguments of the subcommands.
   std::string member;
   NewMember added;
+  bool is_confirmed = false;
   std::chrono::milliseconds timeout = std::chrono::minutes(10);
   bool cluster = false;
   int64_t revision = 0;
@@ -64,32 +67,41 @@ void AdminCli::AddMembers(CLI::App* app) {
       [this](const Context& c) { return RunMemberAdd(c.client, c.output, added); });
   CLI::App* remove =
       Add(group, "remove", "Remove a member permanently", "raftkvctl member remove n2",
-          OnMember("member remove", [](const Context& c, uint64_t id) {
-            return RunMemberRemove(c.client, c.output, id);
+          OnMember("member remove", [this](const Context& c, uint64_t id) {
+            return RunMemberRemove(c.client, c.output, id, is_confirmed);
           }));
   CLI::App* promote = Add(group, "promote", "Promote a learner to a voter; it must have caught up",
                           "raftkvctl member promote n2",
-                          OnMember("member promote", [](const Context& c, uint64_t id) {
-                            return RunMemberPromote(c.client, c.output, id);
+                          OnMember("member promote", [this](const Context& c, uint64_t id) {
+                            return RunMemberPromote(c.client, c.output, id, is_confirmed);
                           }));
-  CLI::App* update = Add(group, "update", "Change a member's peer URLs",
-                         "raftkvctl member update n2 --peer-urls http://10.0.0.7:2380",
-                         OnMember("member update", [this](const Context& c, uint64_t id) {
-                           return RunMemberUpdate(c.client, c.output, id, added.peer_urls);
-                         }));
+  CLI::App* update =
+      Add(group, "update", "Change a member's peer URLs",
+          "raftkvctl member update n2 --peer-urls http://10.0.0.7:2380",
+          OnMember("member update", [this](const Context& c, uint64_t id) {
+            return RunMemberUpdate(c.client, c.output, id, added.peer_urls, is_confirmed);
+          }));
   CLI::App* replace = Add(
       group, "replace",
       "Replace a member: add the new one, say how to start it, wait until it has caught up, "
       "promote it, and remove the old one. If interrupted, run it again",
       "raftkvctl member replace n2 n4 --peer-urls http://10.0.0.4:2380", [this](const Context& c) {
         const auto replace_id = [&](uint64_t id) {
-          return RunMemberReplace(c.client, c.output, id, added, timeout);
+          return RunMemberReplace(c.client, c.output, id, added, timeout, is_confirmed);
         };
         return WithMember(c.client, c.output, "member replace", member, replace_id,
                           added.peer_urls);
       });
-  for (CLI::App* command : {remove, promote, update, replace}) {
+  AddMemberSetCommand(group, this);
+  CLI::App* heal = Add(group, "heal",
+                       "Repair a member whose data is damaged or gone: it gets a fresh "
+                       "copy from the others, and keeps its address",
+                       "raftkvctl member heal n2", [this](const Context& c) {
+                         return RunMemberHeal(c.client, c.output, member, is_confirmed);
+                       });
+  for (CLI::App* command : {remove, promote, update, replace, heal}) {
     command->add_option("member", member, kMemberArgumentHelp)->required();
+    command->add_flag("-y,--yes", is_confirmed, kYesHelp);
   }
   for (CLI::App* command : {add, replace}) {
     command->add_option("name", added.name, "The new member's name")->required();
@@ -113,7 +125,6 @@ void AdminCli::AddMembers(CLI::App* app) {
       ->check(CLI::Validator(CheckSiteArgument, ""));
   AddDurationOption(replace, "--timeout", &timeout, "How long to wait for the new member")
       ->default_str("10m");
-  AddMemberSetCommand(group, this);
 }
 
 void AdminCli::AddMaintenance(CLI::App* app) {

@@ -45,7 +45,12 @@ CallResult AskStatus(Client* client, const std::string& endpoint,
 CallResult ListMembers(Client* client, etcdserverpb::MemberListResponse* response) {
   etcdserverpb::MemberListRequest request;
   request.set_linearizable(true);
-  return client->Read(Bind<Cluster>(&Cluster::Stub::MemberList, request, response));
+  const CallResult result =
+      client->Read(Bind<Cluster>(&Cluster::Stub::MemberList, request, response));
+  for (etcdserverpb::Member& member : *response->mutable_members()) {
+    if (member.is_standby()) member.set_islearner(true);
+  }
+  return result;
 }
 
 std::vector<std::string> ChooseEndpoints(Client* client, const Output& output, bool cluster,

@@ -70,7 +70,8 @@ int PrintResponse(const Output& output, const char* command, const StatusOr<Resp
 CallResult AskStatus(Client* client, const std::string& endpoint,
                      etcdserverpb::StatusResponse* response);
 
-// Asks for the member list as the leader knows it now.
+// Asks for the member list as the leader knows it now. In the response, `islearner` is set for every
+// member without a vote. The server leaves it unset for standbys, so that etcd's clients keep using them.
 CallResult ListMembers(Client* client, etcdserverpb::MemberListResponse* response);
 
 // Returns the client's endpoints or, with `cluster`, those that the members advertise. After an

@@ -155,7 +155,7 @@ def test_a_member_is_healed_by_one_command_or_by_itself(make_cluster):
     cluster["n1"].client.put(b"writes", b"work again")
 
     # A member that was removed on purpose stays out.
-    raftkvctl(cluster.others(node), "member", "remove", f"{node.status().header.member_id:x}")
+    raftkvctl(cluster.others(node), "member", "remove", f"{node.status().header.member_id:x}", "--yes")
     assert node.process.wait(60) == 1 and "on purpose" in node.log_text()
 
 
@@ -189,7 +189,8 @@ def test_members_with_tls_and_logins_heal(make_cluster, tmp_path):
     wait_votes(empty(node).start())
     assert node.client.get(b"k") == b"v" and auth.outcome(node.client.with_metadata().get, b"k") == auth.NOBODY
 
-    raftkvctl(cluster.others(node), "--cacert", ca.cert, "--user", f"root:{auth.ROOT_PASSWORD}", "member", "heal", node)
+    raftkvctl(cluster.others(node), "--cacert", ca.cert, "--user", f"root:{auth.ROOT_PASSWORD}",
+              "member", "heal", node, "--yes")
     wait_until(lambda: list(node.data_dir.glob("set-aside.2*")), "the member has set its data aside", 40)
     wait_votes(node)
 
@@ -267,7 +268,7 @@ def test_a_running_survivor_recovers_without_a_login_and_the_others_come_back(ma
 
     # Having been left out once does not let a member undo its later removal.
     as_root = ["--user", f"root:{auth.ROOT_PASSWORD}"]
-    raftkvctl([survivor], *as_root, "member", "remove", f"{old.status().header.member_id:x}")
+    raftkvctl([survivor], *as_root, "member", "remove", f"{old.status().header.member_id:x}", "--yes")
     assert old.process.wait(40) == 1 and "on purpose" in old.log_text()
     raftkvctl([survivor], *as_root, "member", "add", old.name, "--peer-urls", old.peer_url)
     wait_votes(old.start(heal="true"))

@@ -279,7 +279,7 @@ def test_a_crash_just_before_the_restored_database_is_in_place_only_delays_it(ma
 def test_a_member_that_was_removed_is_not_waited_for(make):
     cluster = make(2).start()
     n1, n2 = cluster.nodes
-    raftkvctl([n1], "member", "remove", "n2")
+    raftkvctl([n1], "member", "remove", "n2", "--yes")
     cluster.forget_node(n2)
     del n1.peer_view["n2"]
     put(cluster, b"v")

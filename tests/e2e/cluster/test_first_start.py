@@ -27,7 +27,7 @@ def wait_refused(node, *words):
 
 def add_anew(node, others):
     """Replaces the member with a new one at its address."""
-    raftkvctl(others, "member", "remove", id_text(member_id(others, node)))
+    raftkvctl(others, "member", "remove", id_text(member_id(others, node)), "--yes")
     raftkvctl(others, "member", "add", node.name, "--peer-urls", node.peer_url)
     shutil.rmtree(node.data_dir, ignore_errors=True)
     node.own_flags["initial-cluster-state"] = "existing"

@@ -40,7 +40,7 @@ def test_a_cluster_grows_shrinks_and_grows_over_old_directories(make_cluster):
 
     old_id = member_id(nodes, third)
     third.stop()  # so it does not hear of its removal
-    raftkvctl([first], "member", "set", listing([first]))
+    raftkvctl([first], "member", "set", listing([first]), "--yes")
     wait_for_voters([first])
     raftkvctl([first], "put", "k", "2")
     raftkvctl([first], "member", "set", listing(nodes))
@@ -101,5 +101,5 @@ def test_lists_that_would_do_harm_are_refused(make_cluster):
     raftkvctl([first], "user", "add", "root:" + auth.ROOT_PASSWORD)
     raftkvctl([first], "auth", "enable")
     assert "log in as root" in refusal(listing([first, second]))
-    raftkvctl([first, second], "--user=root:" + auth.ROOT_PASSWORD, "member", "set", listing([first, second]))
+    raftkvctl([first, second], "--user=root:" + auth.ROOT_PASSWORD, "member", "set", listing([first, second]), "--yes")
     assert len(members([first, second])) == 2

@@ -138,7 +138,7 @@ def test_a_node_that_was_removed_while_down_is_told(three):
     gone = cluster.others(leader)[0]
     identity = id_text(member_id([leader], gone))
     gone.kill()
-    raftkvctl([leader], "member", "remove", identity)
+    raftkvctl([leader], "member", "remove", identity, "--yes")
     term = leader.status().raftTerm
     gone.start()
     wait_until(lambda: not gone.running, f"{gone} stops by itself", 20)
@@ -151,7 +151,7 @@ def test_a_removed_member_stops_and_is_told_how_to_come_back(three):
     cluster = three
     leader = cluster.leader()
     gone = cluster.others(leader)[0]
-    raftkvctl([leader], "member", "remove", id_text(member_id([leader], gone)))
+    raftkvctl([leader], "member", "remove", id_text(member_id([leader], gone)), "--yes")
     wait_until(lambda: not gone.running, f"{gone} stops by itself", 20)
     assert gone.process.returncode == 1 and "removed" in gone.log_tail()
     term = leader.status().raftTerm
@@ -224,7 +224,7 @@ def test_remove_the_leader(three):
     leader = cluster.leader()
     identity = id_text(member_id([leader], leader))
     rest = cluster.others(leader)
-    done = run_raftkvctl([leader, *rest], "member", "remove", identity)
+    done = run_raftkvctl([leader, *rest], "member", "remove", identity, "--yes")
     assert done.returncode in (0, 3), done.stderr.decode()
     wait_until(lambda: not leader.running, "the removed leader stops", 20)
     cluster.leader(rest)

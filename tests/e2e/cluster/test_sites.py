@@ -231,7 +231,7 @@ def test_sites_outlast_healing_replacement_and_restores(make_cluster, tmp_path):
     wait_for_roles(east, [successor], "east", "west")
     listed = ",".join(f"{node}={node.peer_url}" for node in (*east[:2], successor))
     assert "member add --site" in raftkvctl(east, "member", "set", f"{listed},n4={west[0].peer_url}", PATIENT, code=1)
-    raftkvctl(east[:2], "member", "set", listed, "--timeout=40s", PATIENT)
+    raftkvctl(east[:2], "member", "set", listed, "--yes", "--timeout=40s", PATIENT)
     wait_for_roles(east[:2], [successor], "east", "west")
 
 

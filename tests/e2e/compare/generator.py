@@ -146,6 +146,7 @@ METHODS: dict[str, tuple[float, Callable[[Arguments], Fields | list[Fields]]]] =
     "Rules/Quotas": (1.5, lambda a: a.some(0.5, serializable=True)),
     "Recovery/Heal": (0.2, lambda a: a.one_of({"id": _NO_MEMBER}, {"name": "nobody"})),
     "Recovery/BackUp": (0.2, lambda a: {"id": 1}),
+    "Members/Preview": (0.2, lambda a: {"leaving": [_NO_MEMBER]}),
     "Sites/Change": (0.2, lambda a: {"set": {"site": "east", "members": {"ids": [_NO_MEMBER]}}}),
     "Upgrade/Finalize": (0.2, _nothing),
     "Health/Check": (0.2, lambda a: {"service": "no service"}),

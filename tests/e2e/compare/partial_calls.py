@@ -106,6 +106,7 @@ PARTIAL_CALLS = {
     "Cluster/MemberUpdate": Partial(_NO_SUCH_MEMBER),
     "Cluster/MemberPromote": Partial(_NO_SUCH_MEMBER),
     "Recovery/Heal": Partial(_NO_SUCH_MEMBER),
+    "Members/Preview": Partial(_NO_SUCH_MEMBER),
     "Sites/Change": Partial(_NO_SUCH_MEMBER),
     "Maintenance/MoveLeader": Partial(_NO_SUCH_MEMBER + " Only a leader looks at that.", _move_leader),
     "Maintenance/Alarm": Partial("It raises no alarm, because NOSPACE would end by itself, at any time."),

@@ -36,6 +36,6 @@ def divide(cluster, voters=3):
     wait_until(lambda: set(roles(east)) == {node.name for node in cluster.nodes}, "all members have their names", 30)
     for site, nodes in (("east", east), ("west", west)):
         raftkvctl(east, "site", "set", site, *(node.name for node in nodes), PATIENT)
-    raftkvctl(east, "site", "switch", "east", PATIENT)
+    raftkvctl(east, "site", "switch", "east", "--yes", PATIENT)
     wait_for_roles(east, west, "east", "west")
     return east, west

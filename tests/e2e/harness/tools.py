@@ -26,7 +26,7 @@ def run_raftkvctl(nodes, *args, stdin=None, timeout_s=60):
     # `backup verify` asks a cluster only if it is given one. Others must not fall back to the default port.
     flags = [] if not nodes and args[:2] == ("backup", "verify") else [f"--endpoints={endpoints}"]
     return subprocess.run([BIN_DIR / "raftkvctl", *flags, *map(str, args)],
-                          input=stdin, capture_output=True, timeout=timeout_s, check=False)
+                          input=stdin or b"", capture_output=True, timeout=timeout_s, check=False)
 
 
 def asked(node, *arguments, missing=()):

@@ -127,7 +127,7 @@ def test_healing_and_a_backup_over_tls_with_the_systems_cas(installed, tmp_path)
             installed.run(*ctl, "put", "greeting", "hello")
 
             # A running node heals by starting its own program again.
-            installed.run(*ctl, "member", "heal", "n2")
+            installed.run(*ctl, "member", "heal", "n2", "--yes")
             wait_until(lambda: list(tmp_path.glob("raftkv-data/n2/set-aside.*")), "n2 has given up its data", 60)
             with as_on_rhel.open("a") as file:
                 file.write((tmp_path / "raftkv-data/certs/ca.crt").read_text())

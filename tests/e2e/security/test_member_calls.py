@@ -137,5 +137,5 @@ def test_the_metrics_of_a_removed_member_go(three):
     leader, removed = three.leader(), three.follower()
     series = f'"{id_text(member_id([leader], removed))}"'.encode()
     wait_until(lambda: b"From=" + series in leader.http_get("/metrics")[1], "the member is counted")
-    raftkvctl([leader], "member", "remove", removed.name, PATIENT)
+    raftkvctl([leader], "member", "remove", removed.name, PATIENT, "--yes")
     wait_until(lambda: series not in leader.http_get("/metrics")[1], "no series has its id")

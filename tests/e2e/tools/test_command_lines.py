@@ -135,7 +135,8 @@ def test_members_go_by_name_or_by_either_form_of_their_id(three):
     assert "peer URLs of the old one" in raftkvctl(
         [first], "member", "replace", second.name, "new", "--peer-urls", second.peer_url, code=1)
     # Right after a change of the leader, a removal may be refused as unsafe.
-    wait_until(lambda: run_raftkvctl([first], "member", "remove", second.name).returncode == 0, "it is removed")
+    wait_until(lambda: run_raftkvctl([first], "member", "remove", second.name, "--yes").returncode == 0,
+               "it is removed")
     assert {member["name"] for member in members([first])} == {leader.name, first.name}
     assert "write 694d81417acd4b07" in raftkvctl([first], "lease", "revoke", 0x694d81417acd4b07, code=2)
 

@@ -297,6 +297,7 @@ const Expectation kExpectations[] = {
     {"raftkvpb.Rules/Quotas", "", kNobody, "", ""},
     {"raftkvpb.Recovery/BackUp", "id: 9", kNobody, kDenied, ""},
     {"raftkvpb.Recovery/Heal", "id: 9", kNobody, kDenied, "member not found"},
+    {"raftkvpb.Members/Preview", "leaving: 9", kNobody, kDenied, "member not found"},
     {"raftkvpb.Sites/Change", "set { site: 'east' members { ids: 9 } }", kNobody, kDenied,
      "member not found"},
     // This node runs no jobs, which would carry it out.

@@ -179,9 +179,10 @@ TEST(SiteRulesTest, MembersThatVoteAlreadyMustBeReadyToo) {
 }
 
 TEST(SiteRulesTest, AMemberThatHasJustFailedCountsAsDown) {
-  const SiteSwitch request{.sites = {"west"}, .is_forced = true, .silent = Nodes({5, 6})};
-  EXPECT_THAT(SwitchSites(AllWell(SixMembers()), request).status().message(),
-              HasSubstr("Without a majority"));
+  const SiteSwitch request{.sites = {"west"}, .is_forced = true};
+  ClusterView view = AllWell(SixMembers());
+  view.active = Nodes({1, 2, 3, 4});
+  EXPECT_THAT(SwitchSites(view, request).status().message(), HasSubstr("Without a majority"));
 }
 
 TEST(CommitTimesTest, ALagIsNeverUnderstated) {

@@ -37,6 +37,7 @@ spec:
             - member
             - set
             - {{ include "raftkv.members" . | quote }}
+            - --yes
             - --timeout={{ int .Values.scalingTimeoutSeconds }}s
             - --command-timeout=15s
           env:

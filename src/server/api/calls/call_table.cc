@@ -191,6 +191,8 @@ Methods MakeMethods(ClientServices* clients, const OperatorServices& operators) 
                         &ClusterApi::Heal),
       m.Unary<RootOnly>({"/raftkvpb.Recovery/BackUp", kManage, {}, kRelayed}, o.cluster,
                         &ClusterApi::BackUp),
+      m.Unary<RootOnly>({"/raftkvpb.Members/Preview", kManage, {}, kAtLeader}, o.cluster,
+                        &ClusterApi::Preview),
       m.Unary<RootOnly>({"/raftkvpb.Sites/Change", kManage, {}, kAtLeader}, o.cluster,
                         &ClusterApi::ChangeSites),
       m.Unary<RootOnly>({"/raftkvpb.Upgrade/Finalize", kManage, {}, kLatestRights}, o.cluster,

@@ -3,9 +3,6 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
-#include "tools/ctl/members/member_choice.h"
-#include "tools/ctl/members/member_heal.h"
-
 namespace raftkv::tools::ctl {
 
 void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
@@ -130,13 +127,6 @@ void BackupCli::AddTo(CLI::App* app, Subcommands* commands) {
       "--here", recover_.request.ignores_better_survivors,
       "Recover from this member even if another running survivor has newer writes, or the backup "
       "shows that the cluster was restored or recovered since this member last ran");
-  CLI::App* heal = commands->Add(app->get_subcommand("member"), "heal",
-                                 "Repair a member whose data is damaged or gone: it gets a fresh "
-                                 "copy from the others, and keeps its address",
-                                 "raftkvctl member heal n2", [this](const Context& c) {
-                                   return RunMemberHeal(c.client, c.output, member_);
-                                 });
-  heal->add_option("member", member_, kMemberArgumentHelp)->required();
 }
 
 }  // namespace raftkv::tools::ctl

@@ -1,4 +1,4 @@
-// Defines the subcommands for bad days: backup, recover, and member heal.
+// Defines the subcommands for bad days: backup, rollback and recover.
 #pragma once
 
 #include <string>
@@ -12,7 +12,7 @@ namespace raftkv::tools::ctl {
 // Holds their arguments, so it must live until the subcommand has run.
 class BackupCli {
  public:
-  // Adds them to `commands`. `app` must have the subcommand `member`.
+  // Adds them to `commands`.
   void AddTo(CLI::App* app, Subcommands* commands);
 
   bool has_secret() const { return !source_.place.s3_secret_key.empty(); }
@@ -24,7 +24,6 @@ class BackupCli {
   BackupSourceFlags source_;
   BackupRestoreFlags restore_;
   RecoverFlags recover_;
-  std::string member_;
   std::string data_dir_;
 };
 

@@ -5,7 +5,9 @@
 #include "common/errors/wire_texts.h"
 #include "common/text.h"
 #include "common/url.h"
+#include "common/utf8.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/members/consent.h"
 #include "tools/ctl/monitor/overview.h"
 #include "tools/ctl/sites/site_calls.h"
 #include "tools/ctl/sites/site_warnings.h"
@@ -74,8 +76,9 @@ class Replacement {
     added_.learner = true;
   }
 
-  int Run() {
+  int Run(bool is_confirmed) {
     if (const int code = List(); code != kExitOk) return code;
+    if (const int code = Confirm(is_confirmed); code != kExitOk) return code;
     if (const int code = FindOrAdd(); code != kExitOk) return code;
     // If the old one is gone, an earlier run has done all but its last step.
     const Member* const old = ById(old_id_);
@@ -111,6 +114,17 @@ class Replacement {
       if (std::ranges::find_first_of(urls, added_.peer_urls) != urls.end()) return &member;
     }
     return nullptr;
+  }
+
+  // The result counts, and not the steps. It has a voter less if the new member votes already.
+  int Confirm(bool is_confirmed) {
+    const Member* const old = ById(old_id_);
+    const Member* const found = ByUrl();
+    if (old == nullptr || old->islearner() || found == old) return kExitOk;
+    raftkvpb::PreviewRequest change;
+    change.add_leaving(old_id_);
+    if (found == nullptr || found->islearner()) change.add_joining(AsProtoText(added_.name));
+    return ObtainConsent(client_, output_, "member replace", is_confirmed, change);
   }
 
   int FindOrAdd() {
@@ -286,7 +300,12 @@ int RunMemberAdd(Client* client, const Output& output, const NewMember& added) {
   return kExitOk;
 }
 
-int RunMemberRemove(Client* client, const Output& output, uint64_t id) {
+int RunMemberRemove(Client* client, const Output& output, uint64_t id, bool is_confirmed) {
+  raftkvpb::PreviewRequest change;
+  change.add_leaving(id);
+  if (const int code = ObtainConsent(client, output, "member remove", is_confirmed, change);
+      code != kExitOk)
+    return code;
   etcdserverpb::MemberRemoveResponse response;
   const CallResult result = RemoveMember(client, id, &response);
   if (const int code = ReportChange(result, "member remove", output); code != kExitOk) return code;
@@ -295,7 +314,12 @@ int RunMemberRemove(Client* client, const Output& output, uint64_t id) {
   return kExitOk;
 }
 
-int RunMemberPromote(Client* client, const Output& output, uint64_t id) {
+int RunMemberPromote(Client* client, const Output& output, uint64_t id, bool is_confirmed) {
+  raftkvpb::PreviewRequest change;
+  change.set_promoted(id);
+  if (const int code = ObtainConsent(client, output, "member promote", is_confirmed, change);
+      code != kExitOk)
+    return code;
   etcdserverpb::MemberPromoteResponse response;
   const CallResult result = PromoteMember(client, id, &response);
   if (const int code = ReportChange(result, "member promote", output); code != kExitOk) return code;
@@ -306,10 +330,14 @@ int RunMemberPromote(Client* client, const Output& output, uint64_t id) {
 }
 
 int RunMemberUpdate(Client* client, const Output& output, uint64_t id,
-                    const std::vector<std::string>& peer_urls) {
-  etcdserverpb::MemberUpdateRequest request;
+                    const std::vector<std::string>& peer_urls, bool is_confirmed) {
+  raftkvpb::PreviewRequest change;
+  etcdserverpb::MemberUpdateRequest& request = *change.mutable_update();
   request.set_id(id);
   for (const std::string& url : peer_urls) request.add_peerurls(url);
+  if (const int code = ObtainConsent(client, output, "member update", is_confirmed, change);
+      code != kExitOk)
+    return code;
   etcdserverpb::MemberUpdateResponse response;
   const CallResult result =
       client->Change(Bind<Cluster>(&Cluster::Stub::MemberUpdate, request, &response));
@@ -320,8 +348,8 @@ int RunMemberUpdate(Client* client, const Output& output, uint64_t id,
 }
 
 int RunMemberReplace(Client* client, const Output& output, uint64_t old_id, const NewMember& added,
-                     std::chrono::milliseconds timeout) {
-  return Replacement(client, output, old_id, added, timeout).Run();
+                     std::chrono::milliseconds timeout, bool is_confirmed) {
+  return Replacement(client, output, old_id, added, timeout).Run(is_confirmed);
 }
 
 }  // namespace raftkv::tools::ctl

@@ -6,14 +6,20 @@
 #include "common/utf8.h"
 #include "recovery.grpc.pb.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/members/consent.h"
 #include "tools/ctl/members/member_choice.h"
 #include "tools/support/text.h"
 
 namespace raftkv::tools::ctl {
 namespace {
 
-int HealById(Client* client, const Output& output, uint64_t id) {
+int HealById(Client* client, const Output& output, bool is_confirmed, uint64_t id) {
   constexpr const char* kCommand = "member heal";
+  raftkvpb::PreviewRequest change;
+  change.add_leaving(id);
+  if (const int code = ObtainConsent(client, output, kCommand, is_confirmed, change);
+      code != kExitOk)
+    return code;
   raftkvpb::HealRequest request;
   request.set_id(id);
   etcdserverpb::MemberAddResponse response;
@@ -34,7 +40,8 @@ int HealById(Client* client, const Output& output, uint64_t id) {
 
 }  // namespace
 
-int RunMemberHeal(Client* client, const Output& output, const std::string& member) {
+int RunMemberHeal(Client* client, const Output& output, const std::string& member,
+                  bool is_confirmed) {
   etcdserverpb::MemberListResponse list;
   if (!member.empty()) {
     const int code = Report(ListMembers(client, &list), "member heal", output);
@@ -61,7 +68,7 @@ int RunMemberHeal(Client* client, const Output& output, const std::string& membe
     }
   }
   return WithMember(client, output, "member heal", member,
-                    std::bind_front(HealById, client, output));
+                    std::bind_front(HealById, client, output, is_confirmed));
 }
 
 }  // namespace raftkv::tools::ctl

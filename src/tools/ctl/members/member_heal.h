@@ -7,7 +7,9 @@
 
 namespace raftkv::tools::ctl {
 
-// Prints, and returns the exit code.
-int RunMemberHeal(Client* client, const Output& output, const std::string& member);
+// Unless `is_confirmed`, asks before it takes the vote of a sound member that the cluster needs to
+// stay as safe as it is. Prints, and returns the exit code.
+int RunMemberHeal(Client* client, const Output& output, const std::string& member,
+                  bool is_confirmed);
 
 }  // namespace raftkv::tools::ctl

@@ -11,7 +11,9 @@
 #include <vector>
 
 #include "common/url.h"
+#include "common/utf8.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/members/consent.h"
 #include "tools/ctl/members/member_commands.h"
 
 namespace raftkv::tools::ctl {
@@ -93,12 +95,27 @@ StatusOr<MemberDifference> CompareMembers(const etcdserverpb::MemberListResponse
   return difference;
 }
 
+// The user is asked about the result, before the first step.
+raftkvpb::PreviewRequest AsOneChange(const MemberDifference& difference) {
+  raftkvpb::PreviewRequest change;
+  for (const etcdserverpb::Member& member : difference.unlisted) {
+    if (!member.islearner()) change.add_leaving(member.id());
+  }
+  for (const NewMember& member : difference.missing) change.add_joining(AsProtoText(member.name));
+  for (const std::string& name : difference.listed_learners) change.add_joining(AsProtoText(name));
+  return change;
+}
+
 // Each step begins with a fresh list of members. So a lost answer does no harm, and an interrupted
 // run can be repeated.
 class MemberSetter {
  public:
-  MemberSetter(Client* client, const Output& output, std::vector<NewMember> wanted)
-      : client_(client), output_(output), wanted_(std::move(wanted)) {}
+  MemberSetter(Client* client, const Output& output, std::vector<NewMember> wanted,
+               bool is_confirmed)
+      : client_(client),
+        output_(output),
+        wanted_(std::move(wanted)),
+        consent_(client, output, is_confirmed) {}
 
   int Run(std::chrono::milliseconds timeout) {
     const auto deadline = client_->clock()->Now() + timeout;
@@ -134,6 +151,10 @@ class MemberSetter {
       obstacle_ = difference.status().message();
       return Step::kRefused;
     }
+    if (const raftkvpb::PreviewRequest whole = AsOneChange(*difference); !whole.leaving().empty()) {
+      const CallResult agreed = consent_.Obtain(whole);
+      if (agreed.verdict != Verdict::kDone) return Blocked("can't remove the other voters", agreed);
+    }
     // Learners go first. They don't count, and may hold the place that a new member needs.
     for (const etcdserverpb::Member& member : difference->unlisted) {
       if (member.islearner()) return Remove(member);
@@ -148,8 +169,7 @@ class MemberSetter {
                   " votes; see that it runs";
       return Step::kBlocked;
     }
-    // Then voters that are down. The leader counts one as running for a moment after it has
-    // stopped, and would let a running one go that the majority needs.
+    // Then voters that are down, because until they are gone the majority may need all others.
     const auto& unlisted = difference->unlisted;
     return Remove(*std::find_if(unlisted.begin(), unlisted.end() - 1,
                                 [this](const auto& member) { return !Answers(member); }));
@@ -186,7 +206,8 @@ class MemberSetter {
 
   Step Blocked(const std::string& what, const CallResult& result) {
     obstacle_ = what + ": " + result.error;
-    const bool is_final = result.code == grpc::StatusCode::PERMISSION_DENIED ||
+    const bool is_final = result.code == grpc::StatusCode::CANCELLED ||
+                          result.code == grpc::StatusCode::PERMISSION_DENIED ||
                           result.code == grpc::StatusCode::UNAUTHENTICATED ||
                           result.code == grpc::StatusCode::INVALID_ARGUMENT;
     return is_final ? Step::kRefused : Step::kBlocked;
@@ -195,6 +216,7 @@ class MemberSetter {
   Client* const client_;
   const Output output_;
   const std::vector<NewMember> wanted_;
+  Consent consent_;
   std::string obstacle_;
   bool may_have_changed_ = false;
 };
@@ -206,12 +228,14 @@ void AddMemberSetCommand(CLI::App* group, Subcommands* commands) {
     std::string members;
     std::chrono::milliseconds timeout = std::chrono::minutes(10);
     std::string needed_file;
+    bool is_confirmed = false;
   };
   const auto given = std::make_shared<Arguments>();
   const auto run = [given](const Subcommands::Context& c) {
     StatusOr<std::vector<NewMember>> wanted = ParseWantedMembers(given->members);
     if (!wanted.ok()) return UsageError(c.output, "member set: " + wanted.status().message());
-    return MemberSetter(c.client, c.output, *std::move(wanted)).Run(given->timeout);
+    return MemberSetter(c.client, c.output, *std::move(wanted), given->is_confirmed)
+        .Run(given->timeout);
   };
   CLI::App* set = commands->Add(
       group, "set",
@@ -223,6 +247,7 @@ void AddMemberSetCommand(CLI::App* group, Subcommands* commands) {
   set->add_option("members", given->members, "All members: name=peer-url,...")->required();
   AddDurationOption(set, "--timeout", &given->timeout, "How long to keep trying")
       ->default_str("10m");
+  set->add_flag("-y,--yes", given->is_confirmed, kYesHelp);
   set->add_option("--only-if-exists", given->needed_file,
                   "Do nothing, and succeed, unless this file exists: for a hook that also runs "
                   "before the cluster is installed")

@@ -11,6 +11,7 @@
 #include "common/url.h"
 #include "tools/ctl/backup/recovery_commands.h"
 #include "tools/ctl/call.h"
+#include "tools/ctl/members/consent.h"
 #include "tools/ctl/members/member_choice.h"
 #include "tools/ctl/monitor/overview.h"
 #include "tools/ctl/sites/site_calls.h"
@@ -84,17 +85,6 @@ Status AddMembersNamed(const etcdserverpb::MemberListResponse& list, const std::
   return Status::Ok();
 }
 
-// A switch that has begun stops the cluster until a majority of the new site responds.
-raftkvpb::MemberIds FindSilentMembers(Client* client) {
-  raftkvpb::OverviewResponse overview;
-  raftkvpb::MemberIds silent;
-  if (FetchOverview(client, &overview).verdict != Verdict::kDone) return silent;
-  for (const raftkvpb::MemberOverview& each : overview.members()) {
-    if (!each.has_report()) silent.add_ids(each.member().id());
-  }
-  return silent;
-}
-
 std::vector<std::string> SplitWords(const std::vector<std::string>& words) {
   return SplitCommas(Join(words, ","));
 }
@@ -146,8 +136,10 @@ class SiteCommands final : public Subcommands {
             "The site to make active; if you name several, the members of all of them vote")
         ->required()
         ->check(CLI::Validator(CheckSiteArgument, ""));
-    command->add_flag("--force", is_forced_,
-                      "Switch even if only a majority of the site's members is ready");
+    command->add_flag(
+        "--force", is_forced_,
+        "Switch even if only a majority of the site's members is ready; implies --yes");
+    command->add_flag("-y,--yes", is_confirmed_, kYesHelp);
   }
 
   void AddTakeover(CLI::App* site) {
@@ -238,13 +230,16 @@ class SiteCommands final : public Subcommands {
     raftkvpb::SiteChange change;
     for (const std::string& site : SplitWords(words_)) change.mutable_switch_to()->add_sites(site);
     change.mutable_switch_to()->set_force(is_forced_);
+    raftkvpb::PreviewRequest preview;
+    *preview.mutable_switch_to() = change.switch_to();
+    Consent consent(c.client, c.output, is_confirmed_ || is_forced_);
     Clock* const clock = c.client->clock();
     const auto began = clock->Now();
     bool may_have_switched = false;
     etcdserverpb::MemberAddResponse response;
     while (true) {
-      *change.mutable_switch_to()->mutable_silent() = FindSilentMembers(c.client);
-      const CallResult result = ChangeSites(c.client, change, &response);
+      CallResult result = consent.Obtain(preview);
+      if (result.verdict == Verdict::kDone) result = ChangeSites(c.client, change, &response);
       if (result.verdict == Verdict::kDone) break;
       may_have_switched = may_have_switched || result.verdict == Verdict::kUnknown;
       const auto waited = clock->Now() - began;
@@ -290,6 +285,7 @@ class SiteCommands final : public Subcommands {
   std::string site_;
   std::vector<std::string> words_;
   bool is_forced_ = false;
+  bool is_confirmed_ = false;
   bool prefers_none_ = false;
   TakeoverFlags takeover_;
 };
