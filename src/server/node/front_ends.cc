@@ -160,7 +160,8 @@ void FrontEnds::Heal(const peer::v1::HealRequest& request,
         // An earlier call has proposed the change, but it could still be undone.
         const bool is_applied = api_->cluster().AppliedConfiguration().Contains(fresh);
         done(is_applied ? Status::Ok() : Status(Code::kUnavailable, "the change is under way"));
-      });
+      },
+      {.can_wait = heal.running_as});
 }
 
 // Uses a linearizable read. A member with an empty directory may join only while it is a learner, and

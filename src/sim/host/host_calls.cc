@@ -272,18 +272,24 @@ Status Host::AskToHeal(const start::Peer& cluster, const start::HealCall& call) 
 void Host::AnswerHeal(const start::HealCall& call, const Respond<Status>& respond) {
   const server::HealRequest request{call.peer_urls, call.fresh, call.was_left_out,
                                     data().recovered.former.left_behind, call.running_as};
+  // The leader may compute a change that it then refuses, so only one that was made is checked.
+  const auto computed = std::make_shared<std::pair<Membership, Membership>>();
   node.ChangeMembers(
-      [request](const server::ClusterView& view) {
+      [request, computed](const server::ClusterView& view) {
         StatusOr<Membership> after = server::HealMember(view, request);
-        if (after.ok())
-          HistoryJudge::CheckHealing(view.membership, *after, request.fresh, request.running_as);
+        if (after.ok()) *computed = {view.membership, *after};
         return after;
       },
-      [this, respond](const StatusOr<Membership>& result) {
+      [this, request, computed, respond](const StatusOr<Membership>& result) {
+        if (result.ok() || result.status().code() == Code::kOutcomeUnknown) {
+          HistoryJudge::CheckHealing(computed->first, computed->second, request.fresh,
+                                     request.running_as);
+        }
         const bool was_done = result.status().code() == Code::kAlreadyExists &&
                               node.core().applied() >= node.core().config_index();
         respond(was_done ? Status::Ok() : result.status());
-      });
+      },
+      {.can_wait = request.running_as});
 }
 
 // As server::ClusterApi::Heal.
