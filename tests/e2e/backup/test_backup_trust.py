@@ -46,7 +46,7 @@ def test_backup_now_makes_a_copy_through_any_member(make_cluster, place):
 def test_a_cluster_without_a_backup_says_so(make_cluster):
     node = make_cluster(1).start().nodes[0]
     assert "--backup-to" in raftkvctl([node], "backup", "now", code=1)
-    wait_for_finding(node, "ok", "no continuous backup")
+    wait_for_finding(node, "warning", "no continuous backup")
 
 
 @pytest.mark.parametrize("folder, harm", [("full", "emptied"), ("full", "removed"), ("full", "altered"),

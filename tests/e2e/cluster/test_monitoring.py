@@ -154,6 +154,7 @@ def test_doctor_and_top_follow_failures(three):
     three.leader([n1, n2])
     code, facts = doctor(n1)
     assert code == 1 and "n3: no report" in facts and "2 of 3 voters" in facts
+    assert "not checked: n3 did not answer; as far as the others know, the clocks agree" in facts
     n2.kill()
     wait_until(lambda: "there is no leader" in doctor(n1)[1], lambda: doctor(n1))
     screen = raftkvctl([n1], "top", "-n", 1, "--interval", "100ms")

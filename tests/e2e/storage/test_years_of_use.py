@@ -76,7 +76,7 @@ def test_doctor_says_when_the_disk_will_be_full_and_why(make_cluster, tmp_path):
     node = single_node(make_cluster)
     begin = time.monotonic()
     node.client.compact(node.client.put(b"/app/secret-name", b"").header.revision)
-    assert findings(node)["forecast"]["fact"].startswith("not known yet") or time.monotonic() - begin >= 10
+    assert findings(node)["forecast"]["fact"].startswith("not checked") or time.monotonic() - begin >= 10
 
     def write_and_ask():
         for _ in range(10):

@@ -28,7 +28,7 @@ def write_until_killed(directory, writes):
 def test_it_measures_and_leaves_nothing(tmp_path):
     found = findings(tmp_path)
     assert " ms" in found["disk sync"]["fact"] and "puts a second" in found["throughput"]["advice"]
-    assert found["durability"]["level"] != "ok", "nobody has cut the power"
+    assert found["durability"]["level"] == "unknown", "nobody has cut the power"
     assert not list(tmp_path.iterdir())
 
 

@@ -114,11 +114,11 @@ TEST_F(ForecastTest, LiveKeysFillTheDiskInSpiteOfCompaction) {
 
 TEST_F(ForecastTest, WhatIsNotKnownIsNotCalledOk) {
   growth_.set_period_ms(3000);
-  EXPECT_THAT(Forecast(), Says("unknown", "not known yet"));
+  EXPECT_THAT(Forecast(), Says("unknown", "not checked"));
   const Status behind(Code::kUnavailable, "n1, which was asked, is not up to date");
   EXPECT_THAT(Printed({CheckCompaction(cluster_, behind)}), Says("unknown", "not up to date"));
   const auto json = nlohmann::json::parse(Printed({CheckForecast(cluster_, behind)}, true));
-  EXPECT_EQ(json[0]["level"], "ok") << "programs know no other harmless level";
+  EXPECT_EQ(json[0]["level"], "unknown");
   EXPECT_EQ(json[0]["unknown"], true);
 }
 

@@ -1,6 +1,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <set>
+
 #include "tools/ctl/monitor/doctor.h"
 #include "tools/ctl/monitor/overview.h"
 #include "tools/ctl/monitor/top.h"
@@ -40,6 +42,9 @@ class MonitorTest : public testing::Test {
     Report(n).mutable_status()->set_leader(1);
     Metric(n, "raftkv_free_space_bytes") = 1e11;
     Metric(n, "process_max_fds") = 65'536;
+    Report(n).set_backup_place("/b");
+    Metric(n, "raftkv_backup_lag_limit_seconds") = 10;
+    Metric(n, "raftkv_backup_restorable_timestamp_seconds") = 1;
   }
   etcdserverpb::Member& Member(int n) { return *cluster_.mutable_members(n - 1)->mutable_member(); }
   raftkvpb::ReportResponse& Report(int n) {
@@ -50,7 +55,7 @@ class MonitorTest : public testing::Test {
   std::string Trouble() const {
     std::string text;
     for (const Finding& finding : Diagnose(cluster_, raftkvpb::GrowthResponse())) {
-      if (finding.level == Finding::Level::kOk || finding.level == Finding::Level::kUnknown)
+      if (finding.level == Finding::Level::kOk || finding.level == Finding::Level::kNotChecked)
         continue;
       EXPECT_NE(finding.advice, "");
       text += (finding.level == Finding::Level::kProblem ? "problem: " : "") + finding.fact + "\n";
@@ -58,14 +63,41 @@ class MonitorTest : public testing::Test {
     return text;
   }
 
+  std::set<std::string> ChecksThatAre(Finding::Level level) const {
+    std::set<std::string> checks;
+    for (const Finding& finding : Diagnose(cluster_, raftkvpb::GrowthResponse())) {
+      if (finding.level == level) checks.insert(finding.check);
+      EXPECT_EQ(finding.level == Finding::Level::kNotChecked, finding.fact.contains("not checked"))
+          << finding.fact;
+    }
+    return checks;
+  }
+
   raftkvpb::OverviewResponse cluster_;
 };
 
+TEST_F(MonitorTest, DoctorWarnsOfAClusterWithoutABackup) {
+  for (const int n : {1, 2, 3}) Report(n).clear_backup_place();
+  EXPECT_THAT(Trouble(), HasSubstr("there is no continuous backup"));
+}
+
+TEST_F(MonitorTest, DoctorCallsNothingOkThatItCouldNotTell) {
+  EXPECT_THAT(ChecksThatAre(Finding::Level::kNotChecked),
+              testing::ElementsAre("backup", "disk sync", "forecast", "identity"));
+  for (const int n : {1, 2, 3}) *Report(n).mutable_syncs() = Samples(100, 0);
+  EXPECT_THAT(ChecksThatAre(Finding::Level::kOk), testing::Contains("disk sync"));
+}
+
+TEST_F(MonitorTest, DoctorCallsNothingOkThatAMemberWithoutAReportCouldContradict) {
+  cluster_.mutable_members(2)->clear_report();
+  EXPECT_THAT(ChecksThatAre(Finding::Level::kOk), testing::ElementsAre("alarms", "history"));
+  cluster_.mutable_members(0)->clear_report();
+  EXPECT_THAT(ChecksThatAre(Finding::Level::kOk), testing::IsEmpty()) << "that was the leader";
+}
+
 TEST_F(MonitorTest, DoctorJudgesTheBackupByItsNewestMoment) {
-  for (const int n : {1, 2}) {
-    Report(n).set_backup_place("/b");
-    Metric(n, "raftkv_backup_lag_limit_seconds") = 10;
-  }
+  for (const int n : {1, 2, 3}) Metric(n, "raftkv_backup_restorable_timestamp_seconds") = 0;
+  Report(3).clear_backup_place();
   EXPECT_EQ(Trouble(),
             "nothing is known to be restorable from /b\nthere is no --backup-to on n3\n");
   Report(3).set_backup_place("/b");

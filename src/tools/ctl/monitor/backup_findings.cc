@@ -55,7 +55,7 @@ Finding AboutForeignSeries(const raftkvpb::ReportResponse& report,
 Finding AboutReadBack(const raftkvpb::MemberOverview& member, const std::string& fresh) {
   using enum Finding::Level;
   if (member.report().metrics().count(kReadBackMetric) == 0) {
-    return AboutBackup(kOk, fresh + "; this version of raftkvd does not read it back");
+    return NotChecked("backup", fresh + ", but this version of raftkvd does not read it back");
   }
   if (MetricOf(member, kReadBackMetric) == 0) {
     return AboutBackup(kWarning, fresh + ", but it has not been read back yet",
@@ -125,9 +125,8 @@ std::vector<Finding> CheckBackup(const raftkvpb::OverviewResponse& overview) {
                                      NameOf(member) + ": " + trouble.fact(), trouble.advice()));
     }
   }
-  // Many take backups by other means, so scripts that look for warnings must not get a new one.
   if (best == nullptr) {
-    return {AboutBackup(kOk, "there is no continuous backup; --backup-to makes one",
+    return {AboutBackup(kWarning, "there is no continuous backup; --backup-to makes one",
                         "Unless you save snapshots yourself, nothing can bring the data back after "
                         "the loss of all members.")};
   }

@@ -30,9 +30,9 @@ Finding Durability(const std::string& directory) {
     return {Level::kProblem, "durability", directory + " is in memory",
             "A power cut loses all of it. Choose a directory on a disk."};
   }
-  return {Level::kWarning, "durability",
-          "only a power cut shows whether the disk keeps what it confirms",
-          "To try it, log in from another machine and add --pull-the-plug to this command."};
+  return NotChecked(
+      "durability", "only a power cut shows whether the disk keeps what it confirms",
+      "To try it, log in from another machine and add --pull-the-plug to this command.");
 }
 
 StatusOr<std::vector<Finding>> ExamineDisk(const std::string& directory) {

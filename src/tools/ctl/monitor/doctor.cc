@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 #include <sstream>
+#include <string_view>
 
 #include "common/formats/moment.h"
 #include "common/formats/terminal.h"
@@ -55,8 +56,7 @@ class Examination {
     Check("versions", "the members run the same version", &Examination::Versions);
     Check("replication", "the members are up to date", &Examination::Replication);
     Check("clock", "the clocks agree within a second", &Examination::Clocks);
-    Check("disk sync", "99% of the syncs took less than 25 ms, or there were too few to tell",
-          &Examination::Syncs);
+    Check("disk sync", "99% of the syncs took less than 25 ms", &Examination::Syncs);
     Check("disk space", "there is room for the data to double", &Examination::Space);
     findings_.push_back(CheckForecast(overview_, growth_));
     std::ranges::move(CheckBackendQuota(overview_), std::back_inserter(findings_));
@@ -69,10 +69,33 @@ class Examination {
     Check("settings", "the members report no difference in flags that must be alike",
           &Examination::Settings);
     std::ranges::move(CheckSites(overview_), std::back_inserter(findings_));
+    WithdrawWhatLacksMembers();
     return std::move(findings_);
   }
 
  private:
+  // A check that has found nothing at some members says nothing about the others. That holds for every
+  // check, unless it is listed here as one that the leader can answer alone.
+  void WithdrawWhatLacksMembers() {
+    constexpr std::string_view kAnsweredByLeader[] = {"quorum", "alarms", "history", "standby",
+                                                      "leader"};
+    std::vector<std::string> silent;
+    for (const MemberOverview& member : overview_.members()) {
+      if (!member.has_report()) silent.push_back(NameOf(member));
+    }
+    const bool has_leader = std::ranges::any_of(overview_.members(), Leads);
+    for (Finding& finding : findings_) {
+      if (finding.level != Finding::Level::kOk) continue;
+      if (std::ranges::contains(kAnsweredByLeader, finding.check)) {
+        if (!has_leader) finding = NotChecked(finding.check, "no leader has answered");
+      } else if (!silent.empty()) {
+        finding = NotChecked(
+            finding.check,
+            Join(silent, ", ") + " did not answer; as far as the others know, " + finding.fact);
+      }
+    }
+  }
+
   // Runs a check, either once or for each member that has answered. Reports `all_well` if it finds
   // nothing.
   template <typename Method>
@@ -276,14 +299,25 @@ class Examination {
             "all machines.");
   }
 
-  void Syncs(const MemberOverview& member) {
+  void Syncs() {
     constexpr uint64_t kSamplesMin = 100;
-    const double p99 = P99Ms(member.report().syncs()).value_or(0);
-    if (member.report().syncs().total() < kSamplesMin || p99 < 25) return;
-    Warning(fmt::format("since {} started, 1% of its syncs took {:.0f} ms or more", NameOf(member),
-                        p99),
-            "Every write waits for a sync, and long ones cause elections. Use an SSD that no other "
-            "busy program writes to.");
+    std::vector<std::string> untried;
+    for (const MemberOverview& member : overview_.members()) {
+      if (!member.has_report()) continue;
+      const double p99 = P99Ms(member.report().syncs()).value_or(0);
+      if (member.report().syncs().total() < kSamplesMin) {
+        untried.push_back(NameOf(member));
+      } else if (p99 >= 25) {
+        Warning(fmt::format("since {} started, 1% of its syncs took {:.0f} ms or more",
+                            NameOf(member), p99),
+                "Every write waits for a sync, and long ones cause elections. Use an SSD that no "
+                "other busy program writes to.");
+      }
+    }
+    if (untried.empty()) return;
+    findings_.push_back(NotChecked(
+        check_, fmt::format("{} made fewer than {} syncs since the start, which is too few to tell",
+                            Join(untried, ", "), kSamplesMin)));
   }
 
   void Damage(const MemberOverview& member) {
@@ -345,6 +379,8 @@ class Examination {
   void Access(const MemberOverview& member) {
     for (const std::string& url : member.member().clienturls()) {
       const StatusOr<Url> parsed = ParseUrl(url);
+      if (!parsed.ok())
+        findings_.push_back(NotChecked(check_, "the URL " + QuoteText(url) + " can't be read"));
       if (!parsed.ok() || parsed->IsLoopback()) continue;
       if (!parsed->is_https) {
         Warning(url + " is not encrypted",
@@ -398,9 +434,8 @@ int PrintDiagnosis(Client* client, const CallResult& fetched,
                    std::vector<Finding>* findings) {
   if (fetched.lacks_majority) {
     return PrintFindings({{Finding::Level::kProblem, "quorum",
-                           "there is no leader: the majority is missing. Logins need one, so "
-                           "nothing else was checked",
-                           kAdviceWithoutMajority}},
+                           "there is no leader: the majority is missing", kAdviceWithoutMajority},
+                          NotChecked("all others", "a login needs a leader")},
                          output, as_json);
   }
   const int code = Report(fetched, "doctor", output);
@@ -417,15 +452,13 @@ int PrintFindings(const std::vector<Finding>& findings, const Output& output, bo
   nlohmann::ordered_json list;
   std::string text;
   for (const Finding& finding : findings) {
-    constexpr const char* kLevels[] = {"ok", "warning", "problem", "unknown"};
+    constexpr const char* kLevels[] = {"ok", "unknown", "warning", "problem"};
     const char* level = kLevels[static_cast<int>(finding.level)];
-    // Programs know only three levels, and some take any but "ok" for a failure.
-    const bool is_known = finding.level != Finding::Level::kUnknown;
-    list.push_back({{"level", is_known ? level : "ok"},
+    list.push_back({{"level", level},
                     {"check", finding.check},
                     {"fact", finding.fact},
                     {"advice", finding.advice}});
-    if (!is_known) list.back()["unknown"] = true;
+    if (finding.level == Finding::Level::kNotChecked) list.back()["unknown"] = true;
     text += fmt::format("{:<8} {:<13} {}\n{}", level, finding.check, finding.fact,
                         IndentedLines(finding.advice));
     if (finding.level == Finding::Level::kProblem) code = kExitFailed;

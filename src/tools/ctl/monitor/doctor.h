@@ -12,13 +12,20 @@
 namespace raftkv::tools::ctl {
 
 struct Finding {
-  enum class Level { kOk, kWarning, kProblem, kUnknown };
+  // kOk is only for what was checked. The last two are the grades of bad.
+  enum class Level { kOk, kNotChecked, kWarning, kProblem };
 
   Level level = Level::kOk;
   std::string check;  // such as "quorum" or "clock"
   std::string fact;
   std::string advice;  // why it matters and what to do; may be empty
 };
+
+// Returns the finding of a check that could not run, or not in full.
+inline Finding NotChecked(const std::string& check, const std::string& why,
+                          const std::string& advice = "") {
+  return {Finding::Level::kNotChecked, check, "not checked: " + why, advice};
+}
 
 // Holds how fast the data grows, or why that is not known.
 using Growth = StatusOr<raftkvpb::GrowthResponse>;

@@ -92,11 +92,11 @@ std::vector<Finding> CheckHistories(const raftkvpb::OverviewResponse& overview) 
   const auto has_id = [](const HistorySide& side) { return !side.history.id.none(); };
   if (!has_conflict && std::ranges::count_if(sides, has_id) <= 1) {
     const auto named = std::ranges::find_if(sides, has_id);
+    if (named == sides.end())
+      return {
+          NotChecked(kIdentityCheck, "the history gets an id once all members run this version")};
     return {{Finding::Level::kOk, kIdentityCheck,
-             named == sides.end()
-                 ? "not checked: the history gets an id once all members run this version"
-                 : Join(named->names, ", ") + ": " + DescribeHistory(named->history),
-             ""}};
+             Join(named->names, ", ") + ": " + DescribeHistory(named->history), ""}};
   }
   std::vector<std::string> facts;
   std::string advice = "They exchange no writes, and each side may have some that the other lacks.";

@@ -32,9 +32,9 @@ std::string QuotaForecast(const raftkvpb::QuotaUse& use) {
 std::optional<Finding> QuotaWarning(const raftkvpb::QuotaUse& use) {
   const std::string name = NameOfQuota(use);
   if (use.state() == raftkvpb::QuotaUse::COUNTING) {
-    return Finding{Finding::Level::kWarning, "quotas", "the use of " + name + " is not known yet",
-                   "The member is counting its keys, and enforces the quota only for those that it "
-                   "has counted. If this lasts, see its log."};
+    return NotChecked("quotas", "the use of " + name + " is not known yet",
+                      "The member is counting its keys, and enforces the quota only for those that "
+                      "it has counted. If this lasts, see its log.");
   }
   std::string fact;
   if (use.state() == raftkvpb::QuotaUse::FULL) {
@@ -78,8 +78,9 @@ std::vector<Finding> JudgeQuotas(const raftkvpb::QuotasResponse& response) {
       with_room == 1 ? "1 quota has room" : fmt::format("{} quotas have room", with_room);
   if (first_full != nullptr)
     fact += "; " + NameOfQuota(*first_full) + " " + QuotaForecast(*first_full);
-  if (lacks_rate) fact += "; it is too early to tell how fast the use grows";
   findings.push_back({Finding::Level::kOk, "quotas", fact, ""});
+  if (lacks_rate)
+    findings.push_back(NotChecked("quotas", "it is too early to tell how fast the use grows"));
   return findings;
 }
 
@@ -88,10 +89,12 @@ std::vector<Finding> CheckQuotas(Client* client, const raftkvpb::OverviewRespons
     return MetricOf(member, "raftkv_quotas") > 0;
   };
   if (std::ranges::none_of(overview.members(), has_quotas)) return {};
+  // A member without a leader may not know the newest quotas and keys.
+  if (std::ranges::none_of(overview.members(), Leads))
+    return {NotChecked("quotas", "no leader has answered")};
   const StatusOr<raftkvpb::QuotasResponse> response = AskQuotasOfMember(client);
   if (response.ok()) return JudgeQuotas(*response);
-  return {{Finding::Level::kWarning, "quotas",
-           "the quotas were not checked: " + response.status().message(), ""}};
+  return {NotChecked("quotas", response.status().message())};
 }
 
 }  // namespace raftkv::tools::ctl

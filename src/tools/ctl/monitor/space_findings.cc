@@ -168,10 +168,6 @@ const char* AdviceOnGrowth(const Forecast& forecast, const raftkvpb::GrowthRespo
                             : kSetRetention;
 }
 
-Finding NotKnownYet(const char* check, const std::string& why) {
-  return {Finding::Level::kUnknown, check, "not known yet: " + why, ""};
-}
-
 }  // namespace
 
 Growth FetchGrowth(Client* client, const raftkvpb::OverviewResponse& overview) {
@@ -196,7 +192,7 @@ Finding CheckCompaction(const raftkvpb::OverviewResponse& overview, const Growth
   constexpr char kCheck[] = "history";
   constexpr double kRevisionsMax = 1'000'000;
   const raftkvpb::MemberOverview* const member = DecidingMember(overview);
-  if (member == nullptr) return NotKnownYet(kCheck, "no member has answered");
+  if (member == nullptr) return NotChecked(kCheck, "no member has answered");
   const std::optional<Compactor> compactor = FindCompactor(overview, *member, growth);
   // Without the age of the history, nothing shows that the flags work.
   if (compactor && growth.ok()) return {Finding::Level::kOk, kCheck, compactor->fact, ""};
@@ -212,7 +208,7 @@ Finding CheckCompaction(const raftkvpb::OverviewResponse& overview, const Growth
     return {Finding::Level::kWarning, kCheck,
             fmt::format("none of {:.0f} revisions was ever compacted", kept), kSetRetention};
   }
-  if (!growth.ok()) return NotKnownYet(kCheck, growth.status().message());
+  if (!growth.ok()) return NotChecked(kCheck, growth.status().message());
   const std::string size = fmt::format("it has {:.0f} revisions, and goes back {}", kept,
                                        FormatSpan(growth->history_ms()));
   const StatusOr<Forecast> forecast = MakeForecast(overview, growth);
@@ -229,7 +225,7 @@ Finding CheckCompaction(const raftkvpb::OverviewResponse& overview, const Growth
 Finding CheckForecast(const raftkvpb::OverviewResponse& overview, const Growth& growth) {
   constexpr char kCheck[] = "forecast";
   const StatusOr<Forecast> forecast = MakeForecast(overview, growth);
-  if (!forecast.ok()) return NotKnownYet(kCheck, forecast.status().message());
+  if (!forecast.ok()) return NotChecked(kCheck, forecast.status().message());
   const std::string basis = "at the rate of the last " + FormatSpan(growth->period_ms()) + ", ";
   if (forecast->full_in_s > kLooksAheadS) {
     const bool levels_off = !forecast->counts_history && std::isinf(forecast->full_in_s);

@@ -75,9 +75,10 @@ Finding CheckStandbyLag(const raftkvpb::OverviewResponse& overview, const std::s
       least = lag;
   }
   if (!is_reported) {
-    return {kUnknown, "standby", "no leader has reported the lag of " + name,
-            "If the active site is lost, run 'raftkvctl site take-over DATA-DIR' on a machine of " +
-                name + "."};
+    return NotChecked(
+        "standby", "no leader has reported the lag of " + name,
+        "If the active site is lost, run 'raftkvctl site take-over DATA-DIR' on a machine of " +
+            name + ".");
   }
   if (least == nullptr) {
     return {
