@@ -37,6 +37,7 @@ struct AdminCli : Subcommands {
   int64_t revision = 0;
   std::string path;
   std::string format = "raftkv";
+  bool allows_stale = false;
   std::string unused;
   RestoreFlags restore;
   BackupCli bad_days;
@@ -155,14 +156,16 @@ void AdminCli::AddSnapshot(CLI::App* app) {
       AddGroup(app, "snapshot", {.topic = HelpTopic::kBackups},
                "Save, check and restore snapshots, which are full backups in one file",
                "raftkvctl snapshot save backup.db");
-  CLI::App* save = Add(group, "save", "Save a snapshot of a running node in a file",
-                       "raftkvctl snapshot save backup.db", [this](const Context& c) {
-                         return RunSnapshotSave(c.client, c.output, path, format == "etcd");
-                       });
+  CLI::App* save =
+      Add(group, "save", "Save a snapshot of a running node in a file",
+          "raftkvctl snapshot save backup.db", [this](const Context& c) {
+            return RunSnapshotSave(c.client, c.output, path, {format == "etcd", allows_stale});
+          });
   CLI::App* status = Add(group, "status", {.only_reads = true},
                          "Check a snapshot of raftkv or etcd, and say what it holds",
-                         "raftkvctl snapshot status backup.db -w table",
-                         [this](const Context& c) { return RunSnapshotStatus(c.output, path); });
+                         "raftkvctl snapshot status backup.db -w table", [this](const Context& c) {
+                           return RunSnapshotStatus(c.output, path, restore.skip_hash_check);
+                         });
   CLI::App* const r =
       Add(group, "restore",
           "Restore a snapshot into the data directory of one node of a new cluster; no node needs "
@@ -182,6 +185,12 @@ void AdminCli::AddSnapshot(CLI::App* app) {
   save->add_option("--format", format, "'raftkv', or 'etcd' for a file that etcd can restore too")
       ->check(CLI::IsMember({"raftkv", "etcd"}))
       ->capture_default_str();
+  save->add_flag(
+      "--allow-stale", allows_stale,
+      "If no endpoint has current data, save what one has that lacks a quorum or has the "
+      "alarm CORRUPT");
+  status->add_flag("--skip-hash-check", restore.skip_hash_check,
+                   "Accept an etcd file without a SHA-256, such as a copy of member/snap/db");
   r->add_flag("--mark-compacted", restore.asks_to_mark_compacted,
               "Compact all key history; that is the default whenever the revision is raised");
   r->add_flag(

@@ -48,7 +48,7 @@ def killed_at_once(make_cluster):
 def test_a_survivors_backup_has_the_last_write(make_cluster, tmp_path):
     survivor = killed_at_once(make_cluster)
     start_alone(survivor)
-    saved = run_raftkvctl([survivor], "snapshot", "save", tmp_path / "backup")
+    saved = run_raftkvctl([survivor], "snapshot", "save", tmp_path / "backup", "--allow-stale")
     assert saved.returncode == 0 and b"warning" in saved.stderr and b"no majority" in saved.stderr
     assert not list(survivor.data_dir.glob("backup.*"))
     restored = make_cluster(1)
@@ -95,8 +95,10 @@ def test_a_backup_comes_from_a_member_with_a_majority_if_one_is_listed(make_clus
     other.kill()
     start_alone(other.nodes[0])
     write(cluster.leader())
-    saved = run_raftkvctl([other.nodes[0], cluster.nodes[0]], "snapshot", "save", tmp_path / "backup")
+    saved = run_raftkvctl([other.nodes[0], cluster.nodes[0]], "snapshot", "save", tmp_path / "backup", "--allow-stale")
     assert (saved.returncode, saved.stderr, keys_in(tmp_path / "backup")) == (0, b"", 120)
+    raftkvctl([other.nodes[0], cluster.nodes[0]], "snapshot", "save", tmp_path / "second")
+    assert keys_in(tmp_path / "second") == 120
 
 
 def test_the_only_voters_dump_has_its_last_write(make_cluster):

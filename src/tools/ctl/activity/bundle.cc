@@ -75,9 +75,11 @@ int RunDoctorWithBundle(Client* client, const Output& output, bool as_json, cons
     return Fail(output, "doctor",
                 "no bundle was written; 'raftkv-dump events DATA-DIR' needs no running cluster");
   }
+  bool is_whole = false;
   const Status written = WriteOutputFile(path, [&](NewFile* file) {
     nlohmann::ordered_json bundle = CollectBundle(client, overview, findings);
     if (!names_keys) HideKeyNames(&bundle);
+    is_whole = bundle["left_out"].empty();
     for (const auto& lack : bundle["left_out"])
       *output.err << "the bundle lacks " << lack.get<std::string>() << "\n";
     return file->Write(bundle.dump(1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n");
@@ -86,7 +88,7 @@ int RunDoctorWithBundle(Client* client, const Output& output, bool as_json, cons
   *output.err << "wrote " << path << ". It names "
               << (names_keys ? "keys" : "the first folders of keys")
               << ", users and addresses, but has no values.\n";
-  return code;
+  return is_whole ? code : kExitFailed;
 }
 
 }  // namespace raftkv::tools::ctl

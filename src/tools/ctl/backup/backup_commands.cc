@@ -74,6 +74,8 @@ class SeriesPrinter {
                     {"peer_urls", series.label.peer_urls}});
   }
 
+  bool can_restore() const { return newest_.has_value(); }
+
   int Finish(const std::vector<const backup::Series*>& choices) {
     if (!as_json_ && choices.size() > 1) {
       out_ << "There are several histories. These flags choose one:" << backup::ListChoices(choices)
@@ -262,7 +264,8 @@ int RunBackupVerify(Client* client, bool must_compare, const Output& output,
   }
   const int code = printer.Finish(source.Choices());
   const Status whole = source.CheckIsNotHalfCopied();
-  return whole.ok() ? code : FailBy(output, "backup verify", whole);
+  if (!whole.ok()) return FailBy(output, "backup verify", whole);
+  return printer.can_restore() ? code : kExitFailed;
 }
 
 int RunBackupNow(Client* client, const Output& output, bool as_json) {

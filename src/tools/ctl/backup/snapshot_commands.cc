@@ -51,10 +51,13 @@ StatusOr<SnapshotSummary> CheckEtcdFile(const Output& output, const std::string&
   return summary;
 }
 
-StatusOr<SnapshotSummary> CheckFile(const Output& output, const std::string& path) {
+StatusOr<SnapshotSummary> CheckFile(const Output& output, const std::string& path,
+                                    bool skips_hash_check) {
   RAFTKV_ASSIGN_OR_RETURN(const etcd::FileKind kind, etcd::KindOfFile(path));
   if (kind == etcd::FileKind::kEtcdDatabase) {
-    return CheckEtcdFile(output, path, etcd::DigestRule::kIfPresent, "");
+    return CheckEtcdFile(
+        output, path, skips_hash_check ? etcd::DigestRule::kIfPresent : etcd::DigestRule::kRequired,
+        "");
   }
   RAFTKV_ASSIGN_OR_RETURN(const store::SnapshotFileInfo info, CheckBackupFile(path));
   return Summarize(info);
@@ -111,24 +114,50 @@ Status RestoreEtcdFile(const Output& output, const RestoreFlags& flags, const st
   return Status::Ok();
 }
 
+// etcd gives a snapshot without asking its leader, and does not say so. Returns "" if a read shows
+// that the endpoint is part of a majority.
+std::string AskWhyEtcdMayBeStale(Client* client, const std::string& endpoint) {
+  etcdserverpb::RangeRequest request;
+  request.set_key("health");
+  etcdserverpb::RangeResponse response;
+  const CallResult result = client->Probe(
+      endpoint, Bind<etcdserverpb::KV>(&etcdserverpb::KV::Stub::Range, request, &response));
+  if (result.code != grpc::StatusCode::UNAVAILABLE &&
+      result.code != grpc::StatusCode::DEADLINE_EXCEEDED)
+    return "";
+  return "no majority confirmed that this member is up to date (" + result.error + ")";
+}
+
 // Calls `fetch` for one endpoint after the other, until one gives a backup or the target fails.
-Download AskEndpoints(Client* client, const Output& output,
+Download AskEndpoints(Client* client, const Output& output, const SaveFlags& flags,
                       const std::function<Download(const std::string&, bool)>& fetch) {
   Download download;
   // An endpoint that warns of its snapshot is asked again only after all others.
   std::vector<std::string> endpoints = client->options().endpoints;
   const size_t first_tries = endpoints.size();
+  bool has_refused = false;
   for (size_t i = 0; i < endpoints.size(); ++i) {
     const std::string endpoint = endpoints[i];
-    const bool accepts_warning = i >= first_tries || endpoints.size() == i + 1;
+    const bool accepts_warning =
+        flags.allows_stale && (i >= first_tries || endpoints.size() == i + 1);
     download = fetch(endpoint, accepts_warning);
+    if (download.call.verdict == Verdict::kDone && download.is_etcd_format &&
+        download.warning.empty())
+      download.warning = AskWhyEtcdMayBeStale(client, endpoint);
     if (!download.warning.empty() && !accepts_warning && download.disk.ok()) {
-      endpoints.push_back(endpoint);
-      continue;
+      if (flags.allows_stale) {
+        endpoints.push_back(endpoint);
+        continue;
+      }
+      has_refused = true;
+      download.call = {.error = EscapeText(download.warning)};
     }
-    if (download.call.verdict == Verdict::kDone || !download.disk.ok()) break;
+    if (download.call.verdict == Verdict::kDone || !download.disk.ok()) return download;
     *output.err << "raftkvctl: snapshot save: " << endpoint << ": " << download.call.error << "\n";
   }
+  download.call.error = has_refused ? "no endpoint gave a current snapshot, so nothing was saved. "
+                                      "To save what such a member has, add --allow-stale"
+                                    : "no endpoint gave a snapshot";
   return download;
 }
 
@@ -139,19 +168,19 @@ void PassOnWarning(const Output& output, const Download& download) {
 }
 
 // Needs no disk, so that it works in a container whose file system is read-only.
-int SaveToStandardOutput(Client* client, const Output& output, bool wants_etcd_format) {
+int SaveToStandardOutput(Client* client, const Output& output, const SaveFlags& flags) {
   if (const Status status = CheckStandardOutputTakesBackup(); !status.ok()) {
     return Fail(output, "snapshot save", status.message(), kExitUsage);
   }
   BackupPipe pipe(STDOUT_FILENO);
   const Download download =
-      AskEndpoints(client, output, [&](const std::string& endpoint, bool accepts_warning) {
+      AskEndpoints(client, output, flags, [&](const std::string& endpoint, bool accepts_warning) {
         return DownloadBackupTo(client, endpoint, &pipe, "the snapshot of " + endpoint,
-                                accepts_warning, wants_etcd_format, output.err);
+                                accepts_warning, flags.wants_etcd_format, output.err);
       });
   Status status = download.disk;
   if (status.ok() && download.call.verdict != Verdict::kDone) {
-    status = {Code::kUnavailable, "no endpoint gave a snapshot"};
+    status = {Code::kUnavailable, download.call.error};
   }
   if (status.ok()) status = download.info.status();
   if (status.ok()) status = pipe.Finish();
@@ -167,16 +196,18 @@ int SaveToStandardOutput(Client* client, const Output& output, bool wants_etcd_f
 }  // namespace
 
 int RunSnapshotSave(Client* client, const Output& output, const std::string& path,
-                    bool wants_etcd_format) {
-  if (IsStandardOutput(path)) return SaveToStandardOutput(client, output, wants_etcd_format);
+                    const SaveFlags& flags) {
+  if (IsStandardOutput(path)) return SaveToStandardOutput(client, output, flags);
   Download download;
-  StatusOr<SnapshotSummary> summary = Status(Code::kUnavailable, "no endpoint gave a snapshot");
+  StatusOr<SnapshotSummary> summary = SnapshotSummary();
   const Status saved = WriteOutputFile(path, [&](NewFile* file) -> Status {
-    download = AskEndpoints(client, output, [&](const std::string& endpoint, bool accepts_warning) {
-      return DownloadBackup(client, endpoint, file, accepts_warning, wants_etcd_format, output.err);
-    });
+    download =
+        AskEndpoints(client, output, flags, [&](const std::string& endpoint, bool accepts_warning) {
+          return DownloadBackup(client, endpoint, file, accepts_warning, flags.wants_etcd_format,
+                                output.err);
+        });
     RAFTKV_RETURN_IF_ERROR(download.disk);
-    if (download.call.verdict != Verdict::kDone) return summary.status();
+    if (download.call.verdict != Verdict::kDone) return {Code::kUnavailable, download.call.error};
     summary = CheckDownload(output, download, file->path());
     if (summary.ok()) return Status::Ok();
     const Status& fault = summary.status();
@@ -192,8 +223,8 @@ int RunSnapshotSave(Client* client, const Output& output, const std::string& pat
   return kExitOk;
 }
 
-int RunSnapshotStatus(const Output& output, const std::string& path) {
-  const StatusOr<SnapshotSummary> summary = CheckFile(output, path);
+int RunSnapshotStatus(const Output& output, const std::string& path, bool skips_hash_check) {
+  const StatusOr<SnapshotSummary> summary = CheckFile(output, path, skips_hash_check);
   if (!summary.ok()) return Fail(output, "snapshot status", summary.status().message());
   *output.out << output.printer->SnapshotStatus(*summary);
   return kExitOk;

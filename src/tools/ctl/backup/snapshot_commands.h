@@ -10,14 +10,21 @@
 
 namespace raftkv::tools::ctl {
 
-// Streams a snapshot from the first endpoint that gives one into `path`. Replaces the file
+struct SaveFlags {
+  bool wants_etcd_format = false;
+  // If no endpoint can show that its data is current and sound, take a snapshot all the same.
+  bool allows_stale = false;
+};
+
+// Streams a snapshot from the first endpoint that gives a current one into `path`. Replaces the file
 // atomically, and only after the whole snapshot has been checked and is on disk. With "-", writes it
 // to standard output as it arrives.
 int RunSnapshotSave(Client* client, const Output& output, const std::string& path,
-                    bool wants_etcd_format = false);
+                    const SaveFlags& flags = {});
 
-// Checks all of the file, and says what is in it.
-int RunSnapshotStatus(const Output& output, const std::string& path);
+// Checks all of the file, and says what is in it. An etcd file without a SHA-256 can't be checked, so
+// that fails unless `skips_hash_check`.
+int RunSnapshotStatus(const Output& output, const std::string& path, bool skips_hash_check = false);
 
 struct RestoreFlags : NewClusterFlags {
   std::string path;

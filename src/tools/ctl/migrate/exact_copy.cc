@@ -36,6 +36,8 @@ class ExactCopy : public Follower {
   }
 
   int64_t copied() const override { return writer_.copied(); }
+  // Returns whether only the password of root may be missing.
+  bool is_whole() const { return is_whole_; }
   bool has_copied_accounts() const { return copied_accounts_.has_value(); }
 
  private:
@@ -154,17 +156,15 @@ class ExactCopy : public Follower {
   }
 
   // This comes last, because it ends the login. The copy is whole by then, whatever happens here.
-  void FinishRoot() {
-    if (!accounts_.users.contains("root")) return;
+  Status FinishRoot() {
+    if (!accounts_.users.contains("root")) return Status::Ok();
     if (!options_.copies_root_password) {
       out_ << "user root keeps its password at the target; --copy-root-password takes the "
               "source's\n";
-    } else if (!options_.passwords.contains("root")) {
-      const Status status = CopyRootPassword(accounts_, &target_);
-      if (!status.ok()) {
-        out_ << "warning: root's password may not be copied: " << status.message() << "\n";
-      }
+      return Status::Ok();
     }
+    if (options_.passwords.contains("root")) return Status::Ok();
+    return CopyRootPassword(accounts_, &target_);
   }
 
   // The marker comes before the switch, so that the command can go on after a kill at any point.
@@ -175,18 +175,16 @@ class ExactCopy : public Follower {
   }
 
   Status Finish() {
-    if (!options_.is_trial) {
-      const int64_t compared = copied();
-      RAFTKV_RETURN_IF_ERROR(CatchUp());
-      if (copied() > compared) {
-        out_ << "warning: the source is still changing, because a client writes or leases expire; "
-                "changes after revision "
-             << copied() << " are not copied\n";
-      }
-    }
     RAFTKV_ASSIGN_OR_RETURN(const auto leases, leases_.Complete());
     RAFTKV_RETURN_IF_ERROR(writer_.Finish(leases));
-    FinishRoot();
+    // The way back finds such a write by itself.
+    if (!options_.keeps_way_back) {
+      RAFTKV_RETURN_IF_ERROR(CheckOriginal());
+      if (newest() != copied())
+        return {Code::kFailedPrecondition, "a client has written to the source during the switch"};
+    }
+    is_whole_ = true;
+    RAFTKV_RETURN_IF_ERROR(FinishRoot());
     out_ << "the target goes on at revision " << copied() << ", with the source's history\n"
          << "done; clients must now renew their " << leases.size() << " leases at the target"
          << std::endl;
@@ -198,6 +196,7 @@ class ExactCopy : public Follower {
   etcd::Accounts accounts_;
   std::optional<etcd::Accounts> copied_accounts_;
   bool are_accounts_copied_ = false;
+  bool is_whole_ = false;
 };
 
 }  // namespace
@@ -209,8 +208,15 @@ std::optional<int> RunExactCopy(const MigrationOptions& options,
   const Status status = copy->Run(signals);
   *copied = copy->copied();
   const bool is_untouched = *copied == 1 && !copy->has_copied_accounts();
+  const bool is_whole = copy->is_whole();
   copy.reset();  // no report may follow an error
   if (status.ok()) return kExitOk;
+  if (is_whole) {
+    return Fail(output, "migrate",
+                "root's password may not be copied: " + status.message() +
+                    "\nAll else is, so set it at the target with 'raftkvctl user passwd root'.",
+                kExitUnknown);
+  }
   if (is_untouched && status.code() == Code::kUnimplemented) return std::nullopt;
   if (is_untouched) return Fail(output, "migrate", status.message());
   return Fail(output, "migrate",

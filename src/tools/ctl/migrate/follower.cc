@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/errors/reason.h"
+#include "tools/ctl/migrate/quiet.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
 
@@ -20,8 +21,6 @@ using std::chrono::steady_clock;
 constexpr milliseconds kFeedPatience(100);
 // A watch that delivers nothing for 30 s, although there are changes, has lost them or is stuck.
 constexpr int kIdleWaitsMax = 300;
-// Clients count as stopped if nothing changes for this long.
-constexpr milliseconds kQuietTime(500);
 // The way back needs a call for each revision. Leases, users and the comparison wait meanwhile,
 // so one step writes at most this many.
 constexpr size_t kWayBackStepRevisions = 100;
@@ -114,7 +113,7 @@ Status Follower::FollowUntilSwitch(StopOnSignal* signals, const std::string& inv
     while (!ctrl_c_.stop_requested()) RAFTKV_RETURN_IF_ERROR(Step(kFeedPatience));
     const Status settled = Settle();
     if (settled.ok()) break;
-    if (settled.code() != Code::kCancelled) return settled;
+    if (settled.code() != Code::kCancelled || !options_.is_trial) return settled;
     held_leases_.reset();
     out_ << "not switching: " << settled.message()
          << ". To end this program without a switch, send it SIGTERM" << std::endl;
@@ -162,12 +161,6 @@ Status Follower::CopyChanges(milliseconds patience) {
   }
   RAFTKV_RETURN_IF_ERROR(Write(*std::move(events)));
   return PrintPositionIfDue();
-}
-
-Status Follower::CatchUp() {
-  RAFTKV_RETURN_IF_ERROR(CheckOriginal());
-  while (copied() < newest_) RAFTKV_RETURN_IF_ERROR(CopyChanges(kFeedPatience));
-  return Status::Ok();
 }
 
 Status Follower::PrintPositionIfDue() {
@@ -286,25 +279,23 @@ Status Follower::Verify() {
   return Status::Ok();
 }
 
-// A trial does not switch unless the original has stayed at `revision`. Nor does it act on a Ctrl-C from
+// There is no switch unless the original has stayed at `revision`. Nor does a trial act on a Ctrl-C from
 // before an outage, because the operator may have given up meanwhile.
 Status Follower::CheckMaySwitch(int64_t revision) {
-  if (!options_.is_trial) return Status::Ok();
   RAFTKV_RETURN_IF_ERROR(CheckOriginal());
   if (has_failed_since_ctrl_c_)
     return {Code::kCancelled, "a call has failed since Ctrl-C was pressed"};
-  if (newest_ == revision) return Status::Ok();
-  return {Code::kCancelled,
-          "the " + original_->name() + " is still changing, so a client has not stopped"};
+  return newest_ == revision ? Status::Ok() : ErrStillChanging(original_->name());
 }
 
-// Returns kCancelled if the trial must go on.
+// Returns kCancelled if there can be no switch yet.
 Status Follower::Settle() {
   // No client renews its lease now, and one that expired would make a revision.
-  if (options_.is_trial) RAFTKV_RETURN_IF_ERROR(held_leases_.emplace(original_).KeepAll().status());
+  RAFTKV_RETURN_IF_ERROR(held_leases_.emplace(original_).KeepAll().status());
   RAFTKV_RETURN_IF_ERROR(CheckOriginal());
   const int64_t first = newest_;
-  const Time quiet_until = steady_clock::now() + kQuietTime;
+  const Time quiet_until =
+      steady_clock::now() + (options_.is_trial ? kQuietTimeOfTrial : kQuietTime);
   RAFTKV_RETURN_IF_ERROR(UpdateAccounts(/*is_last=*/true));
   StatusOr<int64_t> keys = int64_t{0};
   do {
@@ -313,7 +304,7 @@ Status Follower::Settle() {
     RAFTKV_RETURN_IF_ERROR(Verify());
     keys = comparison_.CompareCounts(copied());
   } while (!keys.ok());
-  if (options_.is_trial) std::this_thread::sleep_until(quiet_until);
+  std::this_thread::sleep_until(quiet_until);
   RAFTKV_RETURN_IF_ERROR(CheckMaySwitch(first));
   RAFTKV_RETURN_IF_ERROR(UpdateLeases());
   RAFTKV_RETURN_IF_ERROR(CopyCompaction());

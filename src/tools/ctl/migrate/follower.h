@@ -43,13 +43,12 @@ class Follower {
   void AwaitCtrlC(const std::stop_token& stop);
 
   // Prints `invitation` once the clusters are equal, and follows until Ctrl-C. Returns when they are
-  // equal again. In a trial, the original has then stopped changing, and its leases can't expire while
+  // equal again. The original has then stopped changing, and its leases can't expire while
   // this object lives.
   Status FollowUntilSwitch(StopOnSignal* signals, const std::string& invitation);
 
   void StartFeed(int64_t revision);
   void StartMonitor();
-  Status CatchUp();
   // Compares all keys, and copies nothing meanwhile.
   Status CompareAll();
   // Fails unless the copy is at copied(), so nobody else has written to it.

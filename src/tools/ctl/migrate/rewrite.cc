@@ -1,10 +1,13 @@
 #include "tools/ctl/migrate/rewrite.h"
 
 #include <algorithm>
+#include <thread>
 
 #include "tools/ctl/migrate/change_feed.h"
 #include "tools/ctl/migrate/compare.h"
 #include "tools/ctl/migrate/lease_mirror.h"
+#include "tools/ctl/migrate/lease_renewer.h"
+#include "tools/ctl/migrate/quiet.h"
 #include "tools/ctl/migrate/txn_writer.h"
 #include "tools/support/progress.h"
 #include "tools/support/text.h"
@@ -164,20 +167,20 @@ class Rewrite {
 
   // Changes of users can't be watched, so they are copied last.
   Status Finish() {
+    // No client renews its lease now, and one that expired would make a revision.
+    LeaseRenewer held_leases(&source_);
+    RAFTKV_RETURN_IF_ERROR(held_leases.KeepAll().status());
     RAFTKV_RETURN_IF_ERROR(CopyAccountsByApi());
     RAFTKV_RETURN_IF_ERROR(CatchUp());
+    const auto quiet_until = std::chrono::steady_clock::now() + kQuietTime;
     RAFTKV_ASSIGN_OR_RETURN(const int64_t keys, CompareKeys({&source_, copied_}, {&target_, 0}));
     *out_ << "compared " << keys << " keys: the clusters are equal at revision " << copied_
           << std::endl;
-    // Leases go on expiring while the comparison runs.
-    const int64_t compared = copied_;
-    RAFTKV_RETURN_IF_ERROR(CatchUp());
-    if (copied_ > compared) {
-      *out_ << "warning: the source is still changing, because a client writes or leases expire; "
-               "changes after revision "
-            << copied_ << " are not copied\n";
-    }
+    std::this_thread::sleep_until(quiet_until);
+    RAFTKV_RETURN_IF_ERROR(UpdateLeases());
     RAFTKV_RETURN_IF_ERROR(options_.no_bump_revision ? WarnIfBehind() : HideHistory());
+    RAFTKV_ASSIGN_OR_RETURN(const auto newest, source_.Header());
+    if (newest.revision() != copied_) return ErrStillChanging("source");
     *out_ << "done; clients must now renew their " << leases_.size() << " leases at the target"
           << std::endl;
     return Status::Ok();

@@ -22,7 +22,7 @@ Status ErrorAboutTimes(const CallResult& result, const std::string& advice) {
 
 }  // namespace
 
-StatusOr<int64_t> AskRevisionAt(Client* client, const Output& output, int64_t time_ms) {
+StatusOr<int64_t> AskRevisionAt(Client* client, int64_t time_ms) {
   raftkvpb::AtRequest request;
   request.set_time_ms(time_ms);
   raftkvpb::AtResponse response;
@@ -32,9 +32,11 @@ StatusOr<int64_t> AskRevisionAt(Client* client, const Output& output, int64_t ti
     return ErrorAboutTimes(result, "give a revision instead of --at");
   }
   if (response.is_estimate()) {
-    *output.err << "raftkvctl: warning: the cluster's clocks were wrong around "
-                << FormatMoment(time_ms) << ", so revision " << response.revision()
-                << " is an estimate\n";
+    const std::string revision = std::to_string(response.revision());
+    return Status(Code::kFailedPrecondition,
+                  "the cluster's clocks were wrong around " + FormatMoment(time_ms) +
+                      ", so revision " + revision +
+                      " is only an estimate. To use it, give --at revision:" + revision);
   }
   return response.revision();
 }
@@ -42,8 +44,7 @@ StatusOr<int64_t> AskRevisionAt(Client* client, const Output& output, int64_t ti
 int WithRevisionAt(Client* client, const Output& output, const char* command, const PastPoint& at,
                    const std::function<int(int64_t revision)>& run) {
   if (at.revision) return run(*at.revision);
-  const StatusOr<int64_t> revision =
-      AskRevisionAt(client, output, at.time_ms.value_or(kEndOfTimeMs));
+  const StatusOr<int64_t> revision = AskRevisionAt(client, at.time_ms.value_or(kEndOfTimeMs));
   if (!revision.ok()) return Fail(output, command, revision.status().message());
   return run(*revision);
 }

@@ -14,8 +14,8 @@
 namespace raftkv::tools::ctl {
 
 // Returns kOutOfRange if that revision is compacted or can't be told, and kUnimplemented if the
-// server knows no times. Warns if the answer is an estimate.
-StatusOr<int64_t> AskRevisionAt(Client* client, const Output& output, int64_t time_ms);
+// server knows no times. Returns kFailedPrecondition if it has only an estimate.
+StatusOr<int64_t> AskRevisionAt(Client* client, int64_t time_ms);
 
 // Calls `run` with the revision of the point that was given as --at, or prints why there is none.
 // Returns the exit code.

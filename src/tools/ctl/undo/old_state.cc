@@ -34,7 +34,7 @@ StatusOr<OldState> FetchFromHistory(Client* client, const Output& output,
   if (target.revision) {
     old.revision = *target.revision;
   } else {
-    RAFTKV_ASSIGN_OR_RETURN(old.revision, AskRevisionAt(client, output, *target.time_ms));
+    RAFTKV_ASSIGN_OR_RETURN(old.revision, AskRevisionAt(client, *target.time_ms));
     if (old.revision == 1) {
       // The cluster may be a new one, in the place of the one that made the backup.
       const std::string why = "nothing had been written to this cluster by that time";
