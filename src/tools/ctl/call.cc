@@ -12,6 +12,13 @@ int Fail(const Output& output, const char* command, const std::string& message, 
   return code;
 }
 
+void PrintResult(const Output& output, const nlohmann::ordered_json& json,
+                 const std::string& text) {
+  // Names and paths need not be UTF-8.
+  constexpr auto kReplace = nlohmann::ordered_json::error_handler_t::replace;
+  *output.out << (output.is_json ? json.dump(-1, ' ', false, kReplace) + "\n" : text);
+}
+
 Status CallStatus(const CallResult& result) {
   switch (result.verdict) {
     case Verdict::kDone:

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 #include <vector>
@@ -52,6 +53,10 @@ StatusOr<Response> CallWrite(Client* client, Method<Service, Request, Response> 
 // Prints "raftkvctl: COMMAND: MESSAGE" as an error, and returns `code`.
 int Fail(const Output& output, const char* command, const std::string& message,
          int code = kExitFailed);
+
+// Prints the result of a command for which Printer has no function, in the format that was asked for.
+void PrintResult(const Output& output, const nlohmann::ordered_json& json,
+                 const std::string& text = "");
 
 // Returns the exit code for a call's result. If the call did not succeed, prints why.
 int Report(const CallResult& result, const char* command, const Output& output);

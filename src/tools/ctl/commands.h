@@ -24,6 +24,10 @@ struct Output {
   Printer* printer;
   std::ostream* out;
   std::ostream* err;
+  bool is_json = false;  // -w json was given, so `out` takes nothing else
+
+  // Returns the stream for sentences that tell how the work goes.
+  std::ostream* prose() const { return is_json ? err : out; }
 };
 
 int RunPut(Client* client, const Output& output, const etcdserverpb::PutRequest& request);

@@ -52,7 +52,8 @@ int RunLeaseKeepAlive(Client* client, const Output& output, int64_t id, bool onc
     if (response.ttl() <= 0) {
       // Exit codes as etcdctl's: a lease that ends is how keep-alive ends.
       if (!once) {
-        *output.out << "lease " << LeaseIdText(id) << " expired or revoked.\n";
+        PrintResult(output, {{"ID", id}, {"TTL", 0}},
+                    "lease " + LeaseIdText(id) + " expired or revoked.\n");
         return kExitOk;
       }
       return Fail(output, "lease keep-alive", "etcdserver: requested lease not found");

@@ -283,10 +283,11 @@ int Main(int argc, char** argv) {
   if (flags.login.has_password() || std::ranges::any_of(groups, &Subcommands::has_password))
     HideArguments(argc, argv);
   const WordEncoding words = flags.hex_input ? WordEncoding::kHex : WordEncoding::kBytes;
-  const Output no_printer{nullptr, &std::cout, &std::cerr};
+  const bool is_json = flags.write_out == "json";
+  const Output no_printer{nullptr, &std::cout, &std::cerr, is_json};
   // These need no client, and certs may be what creates this client's certificates.
   if (app.got_subcommand("certs") || app.got_subcommand("version"))
-    return RunGiven(groups, {nullptr, no_printer, words, after_dashes});
+    return RunGiven(groups, {nullptr, no_printer, words, after_dashes, is_json});
   const StatusOr<ClientOptions> options = ToClientOptions(flags);
   if (!options.ok()) return UsageError(no_printer, options.status().message());
   if (const Status status = flags.decode.Prepare(); !status.ok()) {
@@ -297,9 +298,8 @@ int Main(int argc, char** argv) {
       flags.write_out, {flags.hex, flags.get.print_value_only, labels, flags.decode.decoder()});
   if (!printer.ok()) return UsageError(no_printer, printer.status().message());
   Client client(*options, Clock::Real());
-  const Output output{printer->get(), &std::cout, &std::cerr};
-  const int code =
-      RunGiven(groups, {&client, output, words, after_dashes, flags.write_out == "json"});
+  const Output output{printer->get(), &std::cout, &std::cerr, is_json};
+  const int code = RunGiven(groups, {&client, output, words, after_dashes, is_json});
   // A full disk or a closed pipe must not look like a result.
   std::cout.flush();
   if (!std::cout && code == kExitOk) {

@@ -1,5 +1,6 @@
 """A backup belongs to one cluster: clones, elections and half-finished copies don't change what it restores."""
 
+import json
 import os
 import shutil
 import subprocess
@@ -79,7 +80,7 @@ def test_a_cluster_that_has_moved_takes_its_series_over(make):
         assert "still writes" in raftkvctl([new], "backup", "take-over", code=1)
         old.stop()
         assert len(series_in(place, *store.flags)) == 2
-        raftkvctl([new], "backup", "take-over")
+        assert json.loads(raftkvctl([new], "backup", "take-over", "-w", "json"))["series"] == 1
         wait_for_finding(new, "ok", "last read back")
         assert restored(place, *store.flags) == {b"k": b"new"}
         wait_until(lambda: len({key.split("/")[1] for key in store.keys()}) == 1, "the former series expires", 30)

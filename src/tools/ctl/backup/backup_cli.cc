@@ -7,40 +7,35 @@ namespace raftkv::tools::ctl {
 
 void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
   using Context = Subcommands::Context;
-  const auto as_json = [app] {
-    const CLI::Option* const format = app->get_option("--write-out");
-    return format->count() > 0 && format->as<std::string>() == "json";
-  };
   CLI::App* group =
       AddGroup(app, "backup", {.topic = HelpTopic::kBackups},
                "Manage, verify and restore the continuous backup that raftkvd --backup-to writes",
                "raftkvctl backup list /mnt/backup");
   commands->Add(group, "now", "Take a full backup now, and wait until the cluster has read it back",
-                "raftkvctl backup now", [as_json](const Context& c) {
-                  return RunBackupNow(c.client, c.output, as_json());
-                });
+                "raftkvctl backup now",
+                [](const Context& c) { return RunBackupNow(c.client, c.output); });
   commands->Add(group, "take-over",
                 "Make a cluster that has moved to new peer URLs the owner of the backup series "
                 "that it wrote before the move",
                 "raftkvctl backup take-over",
                 [](const Context& c) { return RunBackupTakeOver(c.client, c.output); });
-  CLI::App* list = commands->Add(
-      group, "list", {.only_reads = true},
-      "Show which points in time can be restored, and which files are missing",
-      "raftkvctl backup list s3://backups/raftkv",
-      [this, as_json](const Context& c) { return RunBackupList(c.output, source_, as_json()); });
+  CLI::App* list =
+      commands->Add(group, "list", {.only_reads = true},
+                    "Show which points in time can be restored, and which files are missing",
+                    "raftkvctl backup list s3://backups/raftkv",
+                    [this](const Context& c) { return RunBackupList(c.output, source_, c.json); });
   CLI::App* verify = commands->Add(
       group, "verify",
       "Verify the backup: restore all of it in a temporary directory, and compare the result with "
       "each full backup; with --endpoints, also with the running cluster",
       "raftkvctl backup verify /mnt/backup --endpoints 127.0.0.1:2379",
-      [this, as_json, app](const Context& c) {
+      [this, app](const Context& c) {
         const CLI::Option* const endpoints = app->get_option("--endpoints");
         const bool has_cluster = endpoints->count() > 0;
         // RAFTKVCTL_ENDPOINTS may be set for a whole machine, also for verifying any other backup.
         const bool is_typed = std::ranges::count(app->parse_order(), endpoints) > 0;
         return RunBackupVerify(has_cluster ? c.client : nullptr, is_typed, c.output, source_,
-                               as_json());
+                               c.json);
       });
   CLI::App* restore = commands->Add(
       group, "restore",

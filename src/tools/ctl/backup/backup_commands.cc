@@ -1,5 +1,6 @@
 #include "tools/ctl/backup/backup_commands.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -169,6 +170,12 @@ StatusOr<std::string> RestoreToDirectory(const Output& output, BackupSourceFlags
     RAFTKV_ASSIGN_OR_RETURN(moment, WithRebuiltState(output, source, target, restore));
     return Status::Ok();
   }));
+  PrintResult(output, {{"restored", true},
+                       {"data_dir", data_dir},
+                       {"revision", moment.revision},
+                       {"time_ms", moment.time_ms},
+                       {"member_id", options.identity.node.value()},
+                       {"cluster_id", options.identity.cluster.value()}});
   std::string text = "restored revision " + std::to_string(moment.revision) + ", last changed " +
                      FormatMoment(moment.time_ms) + ", into " + data_dir + "; ";
   // "1h ago" and "the newest" mean something else a minute later.
@@ -205,6 +212,10 @@ StatusOr<std::string> RestoreToFile(const Output& output, const BackupSourceFlag
       RAFTKV_ASSIGN_OR_RETURN(moment, WithRebuiltState(output, source, target, write));
       return Status::Ok();
     }));
+    PrintResult(output, {{"restored", true},
+                         {"file", path},
+                         {"revision", moment.revision},
+                         {"time_ms", moment.time_ms}});
   }
   return "wrote revision " + std::to_string(moment.revision) + ", last changed " +
          FormatMoment(moment.time_ms) + ", to " +
@@ -268,7 +279,7 @@ int RunBackupVerify(Client* client, bool must_compare, const Output& output,
   return printer.can_restore() ? code : kExitFailed;
 }
 
-int RunBackupNow(Client* client, const Output& output, bool as_json) {
+int RunBackupNow(Client* client, const Output& output) {
   const Progress progress("the leader writes a full copy, and reads it back");
   raftkvpb::BackUpRequest request;
   request.set_id(RandomId());
@@ -284,13 +295,9 @@ int RunBackupNow(Client* client, const Output& output, bool as_json) {
     }
     if (!response.error().empty()) return Fail(output, "backup now", response.error(), kExitFailed);
   }
-  if (as_json) {
-    *output.out << nlohmann::json{{"place", response.place()}, {"revision", response.revision()}}
-                << "\n";
-  } else {
-    *output.out << "A full copy of revision " << response.revision() << " is in "
-                << response.place() << ", and was read back.\n";
-  }
+  PrintResult(output, {{"place", response.place()}, {"revision", response.revision()}},
+              fmt::format("A full copy of revision {} is in {}, and was read back.\n",
+                          response.revision(), response.place()));
   return kExitOk;
 }
 
@@ -308,8 +315,10 @@ int RunBackupTakeOver(Client* client, const Output& output) {
     if (result.verdict != Verdict::kDone) return Report(result, kCommand, output);
     if (!response.error().empty()) return Fail(output, kCommand, response.error(), kExitFailed);
   }
-  *output.out << "This cluster now owns the " << response.series_taken_over()
-              << " series that it wrote to " << response.place() << " from its former addresses.\n";
+  PrintResult(output, {{"place", response.place()}, {"series", response.series_taken_over()}},
+              fmt::format("This cluster now owns the {} series that it wrote to {} from its former "
+                          "addresses.\n",
+                          response.series_taken_over(), response.place()));
   return kExitOk;
 }
 
@@ -319,6 +328,7 @@ int RunBackupRestore(const Output& output, const BackupSourceFlags& source,
   if (flags.keeps_existing &&
       std::filesystem::exists(datadir::DatabasePath(flags.data_dir), unreadable)) {
     *output.err << "raftkvctl: " << flags.data_dir << " has a node's data, which is kept\n";
+    PrintResult(output, {{"restored", false}, {"data_dir", flags.data_dir}});
     return kExitOk;
   }
   const StatusOr<PastPoint> to = ParsePastPoint(flags.to, NowMs());

@@ -17,7 +17,7 @@ int RunBackupVerify(Client* client, bool must_compare, const Output& output,
                     const BackupSourceFlags& flags, bool as_json);
 
 // Has the cluster write a full copy, and waits until that was read back.
-int RunBackupNow(Client* client, const Output& output, bool as_json);
+int RunBackupNow(Client* client, const Output& output);
 int RunBackupTakeOver(Client* client, const Output& output);
 
 struct BackupRestoreFlags : NewClusterFlags {

@@ -1,5 +1,7 @@
 #include "tools/ctl/members/member_heal.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <functional>
 
@@ -12,6 +14,16 @@
 
 namespace raftkv::tools::ctl {
 namespace {
+
+void PrintHealed(const Output& output, uint64_t old_id, const etcdserverpb::Member& fresh,
+                 const std::string& what) {
+  nlohmann::ordered_json json = {{"id", fresh.id()}, {"is_standby", fresh.is_standby()}};
+  if (old_id != 0) json["old_id"] = old_id;
+  PrintResult(output, json,
+              what +
+                  ".\nIf its node is not running, start it as usual. It sets its old data aside "
+                  "by itself.\n");
+}
 
 int HealById(Client* client, const Output& output, bool is_confirmed, uint64_t id) {
   constexpr const char* kCommand = "member heal";
@@ -29,12 +41,11 @@ int HealById(Client* client, const Output& output, bool is_confirmed, uint64_t i
     return Fail(output, kCommand, "this server can't do that; use member remove and member add");
   }
   if (const int code = Report(result, kCommand, output); code != kExitOk) return code;
-  *output.out << "Member " << IdText(request.id()) << " is replaced by member "
-              << IdText(response.member().id()) << " at the same address, which "
-              << (response.member().is_standby() ? "stays a standby"
-                                                 : "votes once it has caught up")
-              << ".\nIf its node is not "
-                 "running, start it as usual. It sets its old data aside by itself.\n";
+  const etcdserverpb::Member& fresh = response.member();
+  PrintHealed(output, id, fresh,
+              fmt::format("Member {} is replaced by member {} at the same address, which {}",
+                          IdText(id), IdText(fresh.id()),
+                          fresh.is_standby() ? "stays a standby" : "votes once it has caught up"));
   return kExitOk;
 }
 
@@ -60,10 +71,9 @@ int RunMemberHeal(Client* client, const Output& output, const std::string& membe
     if (result.code != grpc::StatusCode::NOT_FOUND &&
         result.code != grpc::StatusCode::UNIMPLEMENTED) {
       if (const int code = Report(result, "member heal", output); code != kExitOk) return code;
-      *output.out << EscapeText(member) << " gives up its own history, and joins as member "
-                  << IdText(response.member().id())
-                  << ".\nIf its node is not running, start it as usual. It sets its old data aside "
-                     "by itself.\n";
+      PrintHealed(output, /*old_id=*/0, response.member(),
+                  EscapeText(member) + " gives up its own history, and joins as member " +
+                      IdText(response.member().id()));
       return kExitOk;
     }
   }

@@ -253,11 +253,15 @@ void AddMemberSetCommand(CLI::App* group, Subcommands* commands) {
                   "before the cluster is installed")
       ->envname("RAFTKVCTL_ONLY_IF_EXISTS");
   // This ends the program before it reads its certificates, which may not exist yet either.
-  set->callback([given] {
+  set->callback([given, group] {
     std::error_code error;
     const std::string& file = given->needed_file;
     if (file.empty() || std::filesystem::exists(file, error) || error) return;
     std::cerr << "Nothing was done, because " << file << " does not exist\n";
+    const CLI::Option* const format = group->get_parent()->get_option("--write-out");
+    if (std::ranges::contains(format->results(), "json"))
+      std::cout << R"({"skipped":true})"
+                   "\n";
     throw CLI::Success();
   });
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/errors/reason.h"
+#include "tools/ctl/call.h"
 #include "tools/ctl/migrate/exact_copy.h"
 #include "tools/ctl/migrate/revision_writer.h"
 #include "tools/ctl/migrate/rewrite.h"
@@ -78,9 +79,13 @@ StatusOr<Beginning> CheckClusters(const MigrationOptions& options) {
   return Beginning{from, copied, target_needs_login};
 }
 
-}  // namespace
+// Says how far a migration has come.
+struct Migrated {
+  int64_t revision = 0;  // the last one that was copied
+  bool keeps_revisions = true;
+};
 
-int RunMigration(const MigrationOptions& options, const Output& output) {
+int MigrateAndTell(const MigrationOptions& options, const Output& output, Migrated* migrated) {
   // Ask for passwords first, while Ctrl-C still ends the program.
   for (const auto& login : {options.source.login, options.target.login}) {
     const Status prepared = login ? login->Prepare() : Status::Ok();
@@ -96,14 +101,14 @@ int RunMigration(const MigrationOptions& options, const Output& output) {
   patient.target = Patient(options.target);
   // Nobody depends on the password of a root who need not log in.
   patient.copies_root_password = options.copies_root_password || !beginning->target_needs_login;
-  if (beginning->has_switched) return RunWayBack(patient, /*equal_at=*/0, output, &stop);
+  if (beginning->has_switched) return RunWayBack(patient, &migrated->revision, output, &stop);
   std::string why_not_exact = "the target is not a new cluster of this version of raftkv";
   if (beginning->copied.ok()) {
-    int64_t copied = *beginning->copied;
+    migrated->revision = *beginning->copied;
     const std::optional<int> exit_code =
-        RunExactCopy(patient, beginning->source, &copied, output, &stop);
+        RunExactCopy(patient, beginning->source, &migrated->revision, output, &stop);
     if (exit_code == kExitOk && options.keeps_way_back)
-      return RunWayBack(patient, copied, output, &stop);
+      return RunWayBack(patient, &migrated->revision, output, &stop);
     if (exit_code) return *exit_code;
     why_not_exact = "the source gives no snapshot in etcd's format";
   }
@@ -115,7 +120,21 @@ int RunMigration(const MigrationOptions& options, const Output& output) {
   }
   *output.out << "revisions, history and passwords can't be kept, because " << why_not_exact
               << std::endl;
-  return RunRewrite(patient, beginning->source.revision(), output, stop.token());
+  *migrated = {beginning->source.revision(), /*keeps_revisions=*/false};
+  return RunRewrite(patient, &migrated->revision, output, stop.token());
+}
+
+}  // namespace
+
+int RunMigration(const MigrationOptions& options, const Output& output) {
+  Migrated migrated;
+  const int code = MigrateAndTell(options, {output.printer, output.prose(), output.err}, &migrated);
+  if (code == kExitOk) {
+    PrintResult(output, {{"revision", migrated.revision},
+                         {"keeps_revisions", migrated.keeps_revisions},
+                         {"clients_belong_at", options.keeps_way_back ? "source" : "target"}});
+  }
+  return code;
 }
 
 }  // namespace raftkv::tools::ctl

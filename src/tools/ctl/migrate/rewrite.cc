@@ -75,6 +75,7 @@ class Rewrite {
     return Finish();
   }
 
+  int64_t copied() const { return copied_; }
   // Returns whether Run has failed because of the target's revision, before it wrote anything.
   bool was_refused() const { return was_refused_; }
 
@@ -212,10 +213,11 @@ class Rewrite {
 
 }  // namespace
 
-int RunRewrite(const MigrationOptions& options, int64_t revision, const Output& output,
+int RunRewrite(const MigrationOptions& options, int64_t* revision, const Output& output,
                const std::stop_token& stop) {
-  Rewrite rewrite(options, revision, output.out);
+  Rewrite rewrite(options, *revision, output.out);
   const Status status = rewrite.Run(stop);
+  *revision = rewrite.copied();
   if (status.ok()) return kExitOk;
   if (rewrite.was_refused()) return Fail(output, "migrate", status.message());
   return Fail(output, "migrate",

@@ -9,8 +9,9 @@
 
 namespace raftkv::tools::ctl {
 
-// Copies the source as of `revision`, and then its changes. Returns the exit code, as RunMigration.
-int RunRewrite(const MigrationOptions& options, int64_t revision, const Output& output,
+// Copies the source as of `*revision`, and then its changes, and sets that to the last one.
+// Returns the exit code, as RunMigration.
+int RunRewrite(const MigrationOptions& options, int64_t* revision, const Output& output,
                const std::stop_token& stop);
 
 }  // namespace raftkv::tools::ctl

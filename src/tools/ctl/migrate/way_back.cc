@@ -207,9 +207,15 @@ class WayBack : public Follower {
 
 }  // namespace
 
-int RunWayBack(const MigrationOptions& options, int64_t equal_at, const Output& output,
+int RunWayBack(const MigrationOptions& options, int64_t* equal_at, const Output& output,
                StopOnSignal* signals) {
-  const Status status = WayBack(options, output.out).Run(equal_at, signals);
+  // No report of the way back may follow an error, so it ends here.
+  const Status status = [&] {
+    WayBack way_back(options, output.out);
+    const Status ended = way_back.Run(*equal_at, signals);
+    *equal_at = way_back.copied();
+    return ended;
+  }();
   if (status.ok()) return kExitOk;
   if (status.code() == Code::kNotFound || status.code() == Code::kAlreadyExists) {
     return Fail(output, "migrate", status.message());

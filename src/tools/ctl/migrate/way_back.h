@@ -9,10 +9,11 @@
 
 namespace raftkv::tools::ctl {
 
-// `equal_at` is a revision at which this process has found the clusters equal, or 0. Returns kExitOk
+// `*equal_at` is a revision at which this process has found the clusters equal, or 0. It is set to the
+// last revision that was copied back. Returns kExitOk
 // only if clients can go back, kExitFailed if there is no way back for this process to continue, and
 // else kExitUnknown.
-int RunWayBack(const MigrationOptions& options, int64_t equal_at, const Output& output,
+int RunWayBack(const MigrationOptions& options, int64_t* equal_at, const Output& output,
                StopOnSignal* signals);
 
 }  // namespace raftkv::tools::ctl

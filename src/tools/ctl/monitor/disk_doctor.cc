@@ -69,7 +69,7 @@ int RunDiskDoctor(const std::string& directory, const Output& output, bool as_js
 }
 
 int RunPullThePlug(const std::string& directory, const Output& output) {
-  const bool is_terminal = isatty(STDOUT_FILENO) != 0;
+  const bool is_terminal = isatty(STDOUT_FILENO) != 0 && !output.is_json;
   const Status ended = WriteBlocks(directory, [&](uint64_t number) {
     if (number == 1) {
       *output.err
@@ -79,7 +79,9 @@ int RunPullThePlug(const std::string& directory, const Output& output) {
              "  raftkvctl doctor --disk "
           << directory << " --confirmed NUMBER\n";
     }
-    *output.out << "confirmed " << number << (is_terminal ? "" : "\n") << std::flush;
+    PrintResult(output, {{"confirmed", number}},
+                fmt::format("confirmed {}{}", number, is_terminal ? "" : "\n"));
+    output.out->flush();
     if (is_terminal) WriteTerminalControls("\r");
     return static_cast<bool>(*output.out);
   });

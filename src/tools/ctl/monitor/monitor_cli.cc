@@ -59,10 +59,7 @@ class MonitorCli final : public Subcommands {
   }
 
  private:
-  int Top(const Context& c) const {
-    if (!c.json) return RunTop(c.client, c.output, interval_, count_);
-    return UsageError(c.output, "top: there is no JSON output; programs can read /metrics");
-  }
+  int Top(const Context& c) const { return RunTop(c.client, c.output, interval_, count_); }
 
   int Doctor(const Context& c) const {
     if (pulls_the_plug_) return RunPullThePlug(disk_, c.output);

@@ -193,6 +193,10 @@ StatusOr<std::vector<CertificateRequest>> CertsCli::Requests() const {
   return out;
 }
 
+std::string CertificateFile(const auto& role, const std::string& name) {
+  return FileNameOf(role, name) + ".crt";
+}
+
 Status CertsCli::Create(const Output& output) const {
   // Check the whole command line before any file is created.
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<CertificateRequest> requests, Requests());
@@ -204,19 +208,23 @@ Status CertsCli::Create(const Output& output) const {
                           CertificateDirectory::OpenOrMake(directory, days(valid_days)));
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<HeldCertificate> before, held->List());
   RAFTKV_RETURN_IF_ERROR(CheckNamesDiffer(requests, before));
+  std::vector<std::string> made_files, kept_files;
+  (held->is_new() ? made_files : kept_files).push_back("ca.crt");
   if (held->is_new()) {
-    *output.out << "made   ca.crt, valid until " << Day(held->authority_expiry())
-                << "; whoever has ca.key can let anybody in: keep it off the members\n";
+    *output.prose() << "made   ca.crt, valid until " << Day(held->authority_expiry())
+                    << "; whoever has ca.key can let anybody in: keep it off the members\n";
   }
   for (const CertificateRequest& request : requests) {
     RAFTKV_ASSIGN_OR_RETURN(const bool made, held->Provide(request));
-    *output.out << (made ? "made   " : "kept   ") << FileNameOf(request.role, request.common_name)
-                << ".crt" << (request.hosts.empty() ? "" : " for " + Join(request.hosts, ", "))
-                << "\n";
+    (made ? made_files : kept_files).push_back(CertificateFile(request.role, request.common_name));
+    *output.prose() << (made ? "made   " : "kept   ")
+                    << FileNameOf(request.role, request.common_name) << ".crt"
+                    << (request.hosts.empty() ? "" : " for " + Join(request.hosts, ", ")) << "\n";
   }
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<HeldCertificate> all, held->List());
   PrintNextSteps(std::filesystem::absolute(directory).lexically_normal(), all, requests,
-                 output.out);
+                 output.prose());
+  PrintResult(output, {{"made", made_files}, {"kept", kept_files}});
   return Status::Ok();
 }
 
@@ -246,7 +254,8 @@ Status CertsCli::Renew(const Output& output) const {
     std::erase_if(
         chosen, [soon](const HeldCertificate& each) { return each.revoked || each.expiry > soon; });
     if (chosen.empty()) {
-      *output.out << "no certificate expires within " << within_days << " days\n";
+      *output.prose() << "no certificate expires within " << within_days << " days\n";
+      PrintResult(output, {{"renewed", nlohmann::ordered_json::array()}});
       return Status::Ok();
     }
   }
@@ -260,28 +269,36 @@ Status CertsCli::Renew(const Output& output) const {
   }
   // Renew the authority first, because no certificate outlives it.
   RAFTKV_ASSIGN_OR_RETURN(const bool renewed, held->RenewAuthority(days(valid_days)));
-  if (renewed) *output.out << "renewed ca.crt, which members and clients have, too\n";
+  std::vector<std::string> files;
+  if (renewed) files.push_back("ca.crt");
+  if (renewed) *output.prose() << "renewed ca.crt, which members and clients have, too\n";
   for (const HeldCertificate& each : chosen) {
     RAFTKV_RETURN_IF_ERROR(held->Renew(each, days(valid_days)));
-    *output.out << "renewed " << FileNameOf(each.role, each.name) << ".crt\n";
+    *output.prose() << "renewed " << files.emplace_back(CertificateFile(each.role, each.name))
+                    << "\n";
   }
-  *output.out << "\nCopy each to where its old one is in use. Members take it within two seconds, "
-                 "without a restart.\n";
+  *output.prose()
+      << "\nCopy each to where its old one is in use. Members take it within two seconds, "
+         "without a restart.\n";
+  PrintResult(output, {{"renewed", files}});
   return Status::Ok();
 }
 
 Status CertsCli::Revoke(const Output& output) const {
   RAFTKV_ASSIGN_OR_RETURN(const auto held, CertificateDirectory::Open(directory));
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<HeldCertificate> chosen, Named(*held));
+  std::vector<std::string> files;
   for (const HeldCertificate& each : chosen) {
     RAFTKV_RETURN_IF_ERROR(held->Revoke(each));
-    *output.out << "revoked " << FileNameOf(each.role, each.name) << ".crt\n";
+    *output.prose() << "revoked " << files.emplace_back(CertificateFile(each.role, each.name))
+                    << "\n";
   }
-  *output.out
+  *output.prose()
       << "\nCopy ca.crl to every member, over the old one. It counts for new connections within "
          "two seconds, if the\nmember was started with --client-crl-file and --peer-crl-file. "
          "Connections that are open stay open:\nend them with raftkvctl disconnect --certificate "
          "NAME, or restart the members one by one.\n";
+  PrintResult(output, {{"revoked", files}});
   return Status::Ok();
 }
 
@@ -290,13 +307,21 @@ Status CertsCli::Show(const Output& output) const {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<HeldCertificate> all, held->List());
   std::vector<std::vector<std::string>> rows = {{"FILE", "EXPIRES", "HOSTS"}};
   rows.push_back({"ca.crt", Day(held->authority_expiry()), "(the authority)"});
+  nlohmann::ordered_json list = nlohmann::ordered_json::array();
+  list.push_back(
+      {{"file", "ca.crt"}, {"expires", system_clock::to_time_t(held->authority_expiry())}});
   for (const HeldCertificate& each : all) {
+    list.push_back({{"file", CertificateFile(each.role, each.name)},
+                    {"expires", system_clock::to_time_t(each.expiry)},
+                    {"name", each.name},
+                    {"hosts", each.hosts},
+                    {"revoked", each.revoked}});
     const bool expired = each.expiry <= system_clock::now();
-    rows.push_back({FileNameOf(each.role, each.name) + ".crt",
+    rows.push_back({CertificateFile(each.role, each.name),
                     each.revoked ? "revoked" : (expired ? "expired " : "") + Day(each.expiry),
                     each.hosts.empty() ? "(a client)" : Join(each.hosts, ", ")});
   }
-  *output.out << PlainTable(rows);
+  PrintResult(output, {{"certificates", list}}, PlainTable(rows));
   return Status::Ok();
 }
 

@@ -189,7 +189,7 @@ class SiteCommands final : public Subcommands {
 
   // The change was made, whether or not the list can be shown.
   static int ShowResult(const Context& c) {
-    (void)ListSites(c);
+    if (ListSites(c) != kExitOk) PrintResult(c.output, nlohmann::ordered_json::array());
     return kExitOk;
   }
 
