@@ -4,6 +4,7 @@
 
 #include <filesystem>
 
+#include "common/errors/wire_texts.h"
 #include "datadir/open.h"
 #include "etcd/import.h"
 #include "store/snapshot/restore.h"
@@ -125,6 +126,8 @@ std::string AskWhyEtcdMayBeStale(Client* client, const std::string& endpoint) {
   if (result.code != grpc::StatusCode::UNAVAILABLE &&
       result.code != grpc::StatusCode::DEADLINE_EXCEEDED)
     return "";
+  // A learner refuses all reads. Only raftkv's gives a snapshot, and it warns by itself.
+  if (ReasonOfText(result.error) == Reason::kLearnerUnsupported) return "";
   return "no majority confirmed that this member is up to date (" + result.error + ")";
 }
 
@@ -239,6 +242,7 @@ int RunSnapshotRestore(const Output& output, const RestoreFlags& flags) {
   if (flags.keeps_existing &&
       std::filesystem::exists(datadir::DatabasePath(data_dir), unreadable)) {
     *output.err << "raftkvctl: " << data_dir << " has a node's data, which is kept\n";
+    PrintResult(output, {{"restored", false}, {"data_dir", data_dir}});
     return kExitOk;
   }
   if (const Status status = CheckNewDirectory(data_dir); !status.ok()) {
@@ -257,6 +261,12 @@ int RunSnapshotRestore(const Output& output, const RestoreFlags& flags) {
               << IdText(options->identity.node.value()) << " of cluster "
               << IdText(options->identity.cluster.value()) << "; " << HowToStart(flags, data_dir)
               << "\n";
+  PrintResult(output, {{"restored", true},
+                       {"data_dir", data_dir},
+                       {"revision", info.header.applied.revision},
+                       {"keys", info.keys},
+                       {"member_id", options->identity.node.value()},
+                       {"cluster_id", options->identity.cluster.value()}});
   return kExitOk;
 }
 
