@@ -116,6 +116,21 @@ std::string EscapeBrackets(const std::string& value) {
   return doubled;
 }
 
+// CLI11 reads an empty number as 0, so an unset shell variable would mean the newest revision, or no limit.
+void RefuseEmptyNumbers(CLI::App* command) {
+  for (CLI::Option* option : command->get_options()) {
+    const std::string type = option->get_type_name();
+    const auto is_of_type = [&type](std::string_view name) { return type.starts_with(name); };
+    if (option->get_expected_min() == 0 ||
+        !(is_of_type("INT") || is_of_type("UINT") || is_of_type("FLOAT")))
+      continue;
+    option->check([](const std::string& value) -> std::string {
+      return value.empty() ? "an empty value is not a number" : "";
+    });
+  }
+  for (CLI::App* each : command->get_subcommands({})) RefuseEmptyNumbers(each);
+}
+
 // Who comes from etcdctl expects its variables to count, and would reach another cluster unawares.
 // Values are not shown, because they may be passwords.
 void NoteIgnoredVariables(const CLI::App* command) {
@@ -149,6 +164,7 @@ Words ForCli11(Words words) {
 std::optional<int> Parse(CLI::App* app, int argc, const char* const* argv,
                          const std::vector<Topic>& topics) {
   SetHelp(app, topics);
+  RefuseEmptyNumbers(app);
   const Words words(argv + std::min(argc, 1), argv + argc);
   if (app->get_name().empty() && argc > 0) app->name(argv[0]);
   try {

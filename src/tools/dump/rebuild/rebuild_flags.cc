@@ -17,7 +17,6 @@ void RebuildFlags::AddTo(CLI::App* app, bool to_is_required) {
           ->type_name("TIME");
   app->add_option("--revision,--rev", revision_,
                   "Use the state as of this revision (0: the newest)")
-      ->check(CLI::Number.description(""))  // or an unset variable would mean the newest
       ->excludes(to);
   if (to_is_required) {
     required_to_ = to->description(to->get_description() + ". Required, unless --rev is given");
