@@ -168,7 +168,8 @@ CallResult Client::Retry(CallKind kind, const std::vector<std::string>& endpoint
       if (!status.ok()) {
         verdict = policy.OnLoginFailed(CodeOf(status));
       } else {
-        status = rpc(channel, &context, attempt_deadline);
+        // A change is never sent again, so no time has to be kept for another endpoint.
+        status = rpc(channel, &context, kind == CallKind::kChange ? deadline : attempt_deadline);
         if (!has_new_login && NeedsNewLogin(status)) {
           has_new_login = true;
           continue;
