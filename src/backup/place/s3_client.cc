@@ -118,6 +118,7 @@ S3Verdict S3Client::Try(const HttpCall& call, const std::string& root, HttpAnswe
     *answer = send_(Signed(call, address_.region, *credentials));
     S3Verdict verdict =
         JudgeS3Answer(*answer, {call.method, root, address_, *credentials, credentials_->origin()});
+    if (verdict.doubts_bucket) return IfBucketExists(std::move(verdict), call);
     // An access key with a comment in it makes a header that the store calls malformed.
     const bool is_refused =
         verdict.status.code() == Code::kUnauthenticated || (refusal && answer->status == 400);
@@ -125,6 +126,19 @@ S3Verdict S3Client::Try(const HttpCall& call, const std::string& root, HttpAnswe
     if (refusal) return *refusal;
     refusal = std::move(verdict);
   }
+}
+
+S3Verdict S3Client::IfBucketExists(S3Verdict absence, const HttpCall& call) {
+  HttpCall head = CallOf({.method = "HEAD"});
+  head.should_stop = call.should_stop;
+  HttpAnswer answer;
+  S3Verdict bucket = Try(head, "", &answer);
+  // Credentials that are limited to a prefix may not ask this. A missing bucket would give 404.
+  if (bucket.status.ok() || answer.status == 403) return absence;
+  if (answer.status != 404) return bucket;
+  return {{Code::kUnavailable, "the bucket " + address_.bucket + " does not exist at " +
+                                   address_.server +
+                                   "; create it, or check its name and --backup-s3-endpoint"}};
 }
 
 Status S3Client::Failed(const S3Request& request, const Status& why) const {
@@ -155,7 +169,7 @@ StatusOr<HttpAnswer> S3Client::Call(const S3Request& request) {
 StatusOr<pugi::xml_node> S3Client::CallForXml(const S3Request& request, pugi::xml_document* xml) {
   RAFTKV_ASSIGN_OR_RETURN(const HttpAnswer answer, Call(request));
   xml->load_buffer(answer.body.data(), answer.body.size());
-  return xml->child(request.root.c_str());
+  return FindResult(*xml, request.root);
 }
 
 void S3Client::CallOnce(const S3Request& request) {

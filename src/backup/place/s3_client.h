@@ -65,6 +65,8 @@ class S3Client {
   HttpCall CallOf(const S3Request& request) const;
   StatusOr<S3Credentials> CredentialsFor(const HttpCall& call);
   S3Verdict Try(const HttpCall& call, const std::string& root, HttpAnswer* answer);
+  // Returns `absence`, which is the verdict on `call`, or else what is wrong with the bucket.
+  S3Verdict IfBucketExists(S3Verdict absence, const HttpCall& call);
 
   const S3Address address_;
   const std::unique_ptr<S3CredentialSource> credentials_;

@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <initializer_list>
 #include <pugixml.hpp>
+#include <string_view>
+#include <utility>
 
 #include "common/errors/reason.h"
 #include "common/stop.h"
@@ -43,6 +45,15 @@ bool IsProtected(const std::string& method, long status, const std::string& code
          code.starts_with("ObjectLocked") || (code == "InvalidRequest" && method == "DELETE");
 }
 
+// Takes an answer with the status 404. Some stores give that for a listing with nothing in it, and some
+// have their own code for a missing key, or none.
+bool IsVagueAbsence(const HttpAnswer& answer, const std::string& code, const S3Asked& asked) {
+  if (asked.root.starts_with("List")) return true;
+  if (asked.method != "GET" && asked.method != "DELETE") return false;
+  if (code.empty()) return answer.body.empty();
+  return code != "NoSuchKey" && code != "NoSuchUpload" && !absl::StartsWithIgnoreCase(code, "kms");
+}
+
 S3Verdict JudgeRefusal(const HttpAnswer& answer, const pugi::xml_node& error,
                        const S3Asked& asked) {
   const S3Address& address = asked.address;
@@ -54,6 +65,9 @@ S3Verdict JudgeRefusal(const HttpAnswer& answer, const pugi::xml_node& error,
     return S3Verdict{{kind, advice + QuoteRefusal(answer.status, error, asked.credentials)},
                      may_pass};
   };
+  if (answer.status == 404 && !is({"NoSuchBucket"}) && IsVagueAbsence(answer, code, asked)) {
+    return {.status = {Code::kNotFound, "it does not exist"}, .doubts_bucket = true};
+  }
   if (is({"NoSuchKey"}) || (asked.method == "HEAD" && answer.status == 404)) {
     return {{Code::kNotFound, "it does not exist"}};
   }
@@ -162,6 +176,27 @@ S3Verdict JudgeConnection(const HttpAnswer& answer, const std::string& server,
           true};
 }
 
+pugi::xml_node FindResult(const pugi::xml_document& xml, const std::string& root) {
+  static constexpr std::pair<std::string_view, const char*> kTypicalChildren[] = {
+      {"InitiateMultipartUploadResult", "UploadId"},
+      {"CompleteMultipartUploadResult", "ETag"},
+      {"CompleteMultipartUploadResult", "Key"},
+      {"ListBucketResult", "IsTruncated"},
+      {"ListBucketResult", "KeyCount"},
+      {"ListBucketResult", "Contents"},
+      {"ListBucketResult", "CommonPrefixes"},
+      {"ListMultipartUploadsResult", "IsTruncated"},
+      {"ListMultipartUploadsResult", "MaxUploads"},
+      {"ListMultipartUploadsResult", "Upload"},
+      {"DeleteResult", "Deleted"}};
+  const pugi::xml_node found = xml.document_element();
+  const bool fits =
+      found.name() == root || std::ranges::any_of(kTypicalChildren, [&](const auto& typical) {
+        return typical.first == root && !found.child(typical.second).empty();
+      });
+  return fits ? found : pugi::xml_node();
+}
+
 S3Verdict JudgeS3Answer(const HttpAnswer& answer, const S3Asked& asked) {
   pugi::xml_document xml;
   if (!xml.load_buffer(answer.body.data(), answer.body.size())) xml.reset();
@@ -172,7 +207,7 @@ S3Verdict JudgeS3Answer(const HttpAnswer& answer, const S3Asked& asked) {
     return JudgeConnection(answer, asked.address.server, "--backup-s3-endpoint");
   }
   // S3 sends the status 200 before it completes an upload, so an error may follow that.
-  if (answer.has_good_status() && !error && (asked.root.empty() || xml.child(asked.root.c_str()))) {
+  if (answer.has_good_status() && !error && (asked.root.empty() || FindResult(xml, asked.root))) {
     return {};
   }
   return JudgeRefusal(answer, error, asked);

@@ -16,6 +16,8 @@ struct S3Verdict {
   // what a policy, a lock or a condition forbids, and kIoError for a refusal that we don't know.
   Status status;
   bool may_pass = false;  // another try may succeed
+  // The status is kNotFound, but the answer leaves open whether the bucket is what is missing.
+  bool doubts_bucket = false;
 };
 
 // Describes the request that was answered.
@@ -28,6 +30,10 @@ struct S3Asked {
 };
 
 S3Verdict JudgeS3Answer(const HttpAnswer& answer, const S3Asked& asked);
+
+// Returns the root element of a good answer, which AWS calls `root`, or an empty node. As in AWS's
+// SDKs, its name does not matter. Its content must, or any web page would pass for an empty listing.
+pugi::xml_node FindResult(const pugi::xml_document& xml, const std::string& root);
 
 // Judges an answer that has a failure. `flag` is the one that names `server`.
 S3Verdict JudgeConnection(const HttpAnswer& answer, const std::string& server,

@@ -74,7 +74,8 @@ class S3Place final : public Place {
   Status Prepare() override {
     S3Request request = ListRequest(PrefixOf(""));
     request.query["max-keys"] = "1";
-    return bucket_->Call(request).status();
+    pugi::xml_document xml;
+    return ReadPage(request, /*is_first=*/true, &xml).status();
   }
 
   StatusOr<std::unique_ptr<Upload>> Begin(const std::string& path,
@@ -233,8 +234,17 @@ class S3Place final : public Place {
     request.query.erase("delimiter");
     request.query["max-keys"] = "1";
     pugi::xml_document xml;
-    RAFTKV_ASSIGN_OR_RETURN(const pugi::xml_node page, bucket_->CallForXml(request, &xml));
+    RAFTKV_ASSIGN_OR_RETURN(const pugi::xml_node page, ReadPage(request, /*is_first=*/true, &xml));
     return !page.child("Contents").empty() || page.child("IsTruncated").text().as_bool();
+  }
+
+  // Some stores answer 404 where there is nothing to list. The page is then an empty node.
+  StatusOr<pugi::xml_node> ReadPage(const S3Request& request, bool is_first,
+                                    pugi::xml_document* xml) {
+    StatusOr<pugi::xml_node> page = bucket_->CallForXml(request, xml);
+    if (page.status().code() != Code::kNotFound) return page;
+    if (is_first) return pugi::xml_node();
+    return bucket_->Lacks(request, "its next page");
   }
 
   Status ForEachPage(S3Request request, const Markers& markers,
@@ -243,7 +253,8 @@ class S3Place final : public Place {
     std::set<S3Query> asked;
     while (asked.insert(request.query).second) {
       pugi::xml_document xml;
-      RAFTKV_ASSIGN_OR_RETURN(const pugi::xml_node page, bucket_->CallForXml(request, &xml));
+      RAFTKV_ASSIGN_OR_RETURN(const pugi::xml_node page,
+                              ReadPage(request, asked.size() == 1, &xml));
       take(page);
       if (has_enough && has_enough()) return Status::Ok();
       if (!page.child("IsTruncated").text().as_bool()) return Status::Ok();
