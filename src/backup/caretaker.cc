@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <ranges>
 #include <utility>
 
 #include "backup/retention.h"
@@ -37,9 +38,16 @@ StatusOr<std::vector<ForeignSeries>> Caretaker::LookAtOthers() {
 Status Caretaker::DeleteNeedless() {
   RAFTKV_ASSIGN_OR_RETURN(const std::vector<MarkName> marks, ListMarks(place_, own_.name));
   std::vector<std::string> paths;
-  for (size_t i = kMarksKept; i < marks.size(); ++i) paths.push_back(marks[i].Path(own_.name));
+  const int64_t settled_ms = now_ms_ - static_cast<int64_t>(options_.grace_ms);
+  // A bucket may not list its newest marks to others yet, so they need the ones before.
+  const auto is_unsettled = [&](const MarkName& mark) {
+    return place_->is_bucket() && mark.time_ms > settled_ms;
+  };
+  for (const MarkName& mark :
+       marks | std::views::drop_while(is_unsettled) | std::views::drop(kMarksKept)) {
+    paths.push_back(mark.Path(own_.name));
+  }
   if (is_whole_) {
-    const int64_t settled_ms = now_ms_ - static_cast<int64_t>(options_.grace_ms);
     for (const auto& file : CoveredFiles(own_.changes, read_back_.IntactSince(own_, settled_ms))) {
       paths.push_back(file.Path(own_.name));
     }

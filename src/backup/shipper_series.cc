@@ -3,6 +3,7 @@
 #include <ranges>
 #include <utility>
 
+#include "backup/beacon.h"
 #include "backup/catalog.h"
 #include "backup/histories.h"
 #include "backup/shipper.h"
@@ -119,6 +120,15 @@ Status Shipper::CheckKey(const std::vector<Series>& own) {
 
 Status Shipper::FindSeries(const store::AppliedRecord& applied) {
   Forget();
+  // This comes before the listings, which then show at least as much.
+  if (const std::set<std::string> known = source_->site().series; !known.empty()) {
+    const std::string& newest = *known.rbegin();
+    RAFTKV_ASSIGN_OR_RETURN(const bool is_hidden, IsNotListedYet(place_, newest));
+    if (is_hidden) {
+      return {Code::kUnavailable,
+              place_->name() + " has the series " + newest + ", but does not list it yet"};
+    }
+  }
   RAFTKV_ASSIGN_OR_RETURN(std::vector<Series> all, ReadAllMarks(place_, options_.cluster));
   const ClusterHistory history = source_->history();
   const std::set<std::string> owned = OwnedBy(source_->site(), all);

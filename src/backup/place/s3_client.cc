@@ -182,6 +182,17 @@ void S3Client::CallOnce(const S3Request& request) {
   Try(call, request.root, &answer);
 }
 
+StatusOr<std::optional<uint64_t>> S3Client::SizeOf(const std::string& key) {
+  const S3Request request{.action = "look at", .method = "HEAD", .key = key};
+  const StatusOr<HttpAnswer> answer = Call(request);
+  if (answer.status().code() == Code::kNotFound) return std::optional<uint64_t>();
+  RAFTKV_RETURN_IF_ERROR(answer.status());
+  uint64_t bytes = 0;
+  if (!absl::SimpleAtoi(answer->Header("content-length"), &bytes))
+    return Lacks(request, "its size");
+  return std::optional(bytes);
+}
+
 Status S3Client::Download(const std::string& key, const TakeBytes& take) {
   const S3Request request{.action = "read", .method = "GET", .key = key};
   DownloadProgress progress;

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -51,6 +52,8 @@ class S3Client {
   StatusOr<pugi::xml_node> CallForXml(const S3Request& request, pugi::xml_document* xml);
   // Tries once and briefly, and for a moment even after Cancel. For cleaning up.
   void CallOnce(const S3Request& request);
+  // Returns none if the object does not exist.
+  StatusOr<std::optional<uint64_t>> SizeOf(const std::string& key);
   // If the connection breaks, it goes on where it was, in the same version of the object.
   Status Download(const std::string& key, const TakeBytes& take);
 

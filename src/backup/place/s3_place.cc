@@ -92,14 +92,15 @@ class S3Place final : public Place {
 
   StatusOr<std::vector<StoredFile>> List(const std::string& folder,
                                          const std::string& after) override {
-    return ListFiles(folder, after, SIZE_MAX);
+    return ListCorrected(folder, after, SIZE_MAX);
   }
   StatusOr<std::vector<StoredFile>> ListFirst(const std::string& folder, size_t count) override {
-    return ListFiles(folder, "", count);
+    return ListCorrected(folder, "", count);
   }
   bool is_bucket() const override { return true; }
 
   StatusOr<std::vector<std::string>> Folders() override {
+    const auto listed_at = RecentFiles::Clock::now();
     const std::string prefix = PrefixOf("");
     std::set<std::string> folders;  // S3 sorts them with their slash, which gives another order
     RAFTKV_RETURN_IF_ERROR(
@@ -115,12 +116,14 @@ class S3Place final : public Place {
       RAFTKV_ASSIGN_OR_RETURN(const bool has_objects, HasObjects(folder));
       if (has_objects) used.push_back(folder);
     }
-    return used;
+    return bucket_->recent.CorrectFolders(std::move(used), listed_at);
   }
 
   Status Remove(const std::string& path) override {
     RAFTKV_RETURN_IF_ERROR(CheckPlacePath(path));
-    return Delete({"remove", "DELETE", KeyOf(path)});
+    RAFTKV_RETURN_IF_ERROR(Delete({"remove", "DELETE", KeyOf(path)}));
+    bucket_->recent.OnRemoved(path);
+    return Status::Ok();
   }
 
   Status RemoveMany(const std::vector<std::string>& paths) override {
@@ -179,6 +182,13 @@ class S3Place final : public Place {
             .method = "GET",
             .query = {{"delimiter", "/"}, {"list-type", "2"}, {"prefix", prefix}},
             .root = "ListBucketResult"};
+  }
+
+  StatusOr<std::vector<StoredFile>> ListCorrected(const std::string& folder,
+                                                  const std::string& after, size_t count) {
+    const auto listed_at = RecentFiles::Clock::now();
+    RAFTKV_ASSIGN_OR_RETURN(std::vector<StoredFile> files, ListFiles(folder, after, count));
+    return bucket_->recent.Correct(std::move(files), folder, after, count, listed_at);
   }
 
   // Only a sorted listing may begin late or end early. What the pages show of the order can make it
@@ -295,7 +305,9 @@ class S3Place final : public Place {
     for (const std::string& path : paths) {
       const pugi::xml_node outcome = outcomes[KeyOf(path)];
       const std::string code = outcome.child_value("Code");
-      if (std::string_view(outcome.name()) == "Deleted" || refusals.contains(code)) continue;
+      const bool is_deleted = std::string_view(outcome.name()) == "Deleted";
+      if (is_deleted) bucket_->recent.OnRemoved(path);
+      if (is_deleted || refusals.contains(code)) continue;
       Status status = Remove(path);
       if (status.ok()) continue;
       if (status.code() != Code::kPermissionDenied) return status;

@@ -36,6 +36,9 @@ class S3Upload final : public Upload {
 
   Status Finish() override {
     if (state_.ok()) state_ = AsUploadError(id_.empty() ? PutWhole() : Complete());
+    if (state_.ok() || state_.code() == Code::kAlreadyExists) {
+      bucket_->recent.OnWritten(key_.substr(bucket_->address().prefix.size()));
+    }
     return state_.ok() ? std::exchange(state_, ErrUploadFinished()) : state_;
   }
 

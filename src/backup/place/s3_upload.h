@@ -8,6 +8,7 @@
 
 #include "backup/place/paths.h"
 #include "backup/place/place.h"
+#include "backup/place/recent_files.h"
 #include "backup/place/s3_client.h"
 
 namespace raftkv::backup {
@@ -19,6 +20,7 @@ struct S3Bucket : S3Client {
   uint64_t part_bytes_max = UINT64_MAX;
   HttpHeaders encryption;  // these ask the store to encrypt a new object
   RunningUploads running;  // by key, since an upload exists before its id is known here
+  RecentFiles recent{[this](const std::string& path) { return SizeOf(address().prefix + path); }};
   std::atomic<bool> demands_condition = false;  // it takes writes only with If-None-Match
   std::atomic<uint64_t> largest_bytes = 0;      // of all uploads so far, finished or not
 };

@@ -1,6 +1,7 @@
 // The part of ContinuousBackup that does the slow work: full copies, and the caretaker's passes.
 #include <utility>
 
+#include "backup/beacon.h"
 #include "backup/full_copy.h"
 #include "common/events/events.h"
 #include "common/log.h"
@@ -38,9 +39,15 @@ Status ContinuousBackup::BeginCopy() {
   RAFTKV_RETURN_IF_ERROR(shipper_.Ship(state->header().applied));
   NoteShipped();
   if (shipper_.series() != series) return ErrNotNow();
-  copy_thread_->Post([this, term, series, is_needed, state = std::move(state)]() mutable {
+  const bool is_first = shipper_.copies().empty();
+  copy_thread_->Post([this, term, series, is_needed, is_first, state = std::move(state)]() mutable {
     const Status status = RunCopy(series, state.get(), [&] { return MayCopy(term, is_needed); });
     state.reset();
+    if (status.ok() && is_first) {
+      // Without it, the members go by listings alone.
+      const Status written = backup::WriteBeacon(&place_, series);
+      if (!written.ok()) LogWarning("{}", written.message());
+    }
     Post(term, [this, series, status] { EndCopy(series, status); });
   });
   return Status::Ok();

@@ -70,6 +70,9 @@ class S3Mock:
     kms_key_id = None          # the only key that exists
     virtual_host_only = False
     lose_answers = False       # a request that makes an object takes effect, but its connection breaks
+    roots = {}                 # other names for the root elements of answers
+    absent = None              # the code of a 404 for an empty listing or a missing key; "" sends no body
+    listing_lag = 0.0          # seconds until a listing shows that an object was made or removed
     web_token = "a.web.token"  # the only one that STS accepts
     session_s = 3600
     tls = None                 # an ssl.SSLContext, from the start
@@ -88,6 +91,7 @@ class S3Mock:
             assert hasattr(self, name), f"S3Mock has no mode {name}"
             setattr(self, name, value)
         self._stored = {}
+        self._changes = []      # each has its time, the key, and what was stored before
         self._lock = threading.Lock()
         self._closed = threading.Event()
 
@@ -180,9 +184,15 @@ class S3Mock:
             _require(bucket == self.bucket, 404, "NoSuchBucket")
             _require(method in ("GET", "HEAD") or access_key not in self.read_only, 403, "AccessDenied")
             with self._lock:
-                return self._on_object(request, body) if key else (200, {}, self._on_bucket(request, body))
+                status, headers, body = (self._on_object(request, body) if key
+                                         else (200, {}, self._on_bucket(request, body)))
+            for usual, other in self.roots.items():
+                body = body.replace(f"{usual}>", f"{other}>") if isinstance(body, str) else body
+            return status, headers, body
         except _Refusal as refusal:
             status, code, message = refusal.args
+            if status == 404 and self.absent == "":
+                return status, {}, ""
             error = _xml("Error", Code=code, Message=message)
             return status, {}, _xml("ErrorResponse", error) if method == "STS" else error
 
@@ -239,27 +249,38 @@ class S3Mock:
     def _on_bucket(self, request, body):
         if request.method == "POST" and "delete" in request.query and self.batch_delete:
             return self._delete_many(ElementTree.fromstring(body))
+        if request.method == "HEAD":
+            return ""
         _require(request.method == "GET", 501, "NotImplemented")
         prefix = request.query.get("prefix", "")
         if "uploads" in request.query:
             found = [_xml("Upload", Key=upload.key, UploadId=name)
                      for name, upload in self.uploads.items() if upload.key.startswith(prefix)]
+            _require(found or self.absent is None, 404, self.absent)
             return _xml("ListMultipartUploadsResult", *found, IsTruncated="false")
         _require(request.query.get("list-type") == "2", 501, "NotImplemented")
         return self._list(prefix, request.query)
 
+    def _note_change(self, key):
+        if self.listing_lag:
+            self._changes.append((time.monotonic(), key, self.stored(key)))
+
     def _list(self, prefix, query):
-        keys, entries, highest = sorted(self.objects), [], chr(0x10ffff)
+        self._changes = [each for each in self._changes if each[0] > time.monotonic() - self.listing_lag]
+        earlier = {key: stored for _, key, stored in reversed(self._changes)}
+        keys = sorted(key for key in {*self.objects, *earlier} if earlier.get(key, True))
+        entries, highest = [], chr(0x10ffff)
         after = bytes.fromhex(query.get("continuation-token", "").removeprefix("+/=")).decode()
         after = after or query.get("start-after", "")
         at = max(bisect.bisect_left(keys, prefix), bisect.bisect_right(keys, after))
         end = bisect.bisect_right(keys, prefix + highest)
+        _require(bisect.bisect_left(keys, prefix) < end or self.absent is None, 404, self.absent)
         while at < end and len(entries) < min(int(query.get("max-keys", _PAGE)), _PAGE):
             after = key = keys[at]
             if "delimiter" in query and (length := key.find(query["delimiter"], len(prefix)) + 1):
                 entries.append(_xml("CommonPrefixes", Prefix=key[:length]))
                 after = key[:length] + highest
-            elif stored := self.stored(key):
+            elif stored := earlier.get(key) or self.stored(key):
                 entries.append(_xml("Contents", Key=key, Size=len(stored.body), LastModified=_iso(stored.time),
                                     StorageClass="GLACIER" if key in self.archived else "STANDARD"))
             at = bisect.bisect_right(keys, after, at)
@@ -325,6 +346,7 @@ class S3Mock:
             _require(self.no_overwrite not in _PROTECTED, self.no_overwrite, _PROTECTED.get(self.no_overwrite))
             _require(not has_condition or self.conditions == "ignored", 412, "PreconditionFailed")
         self._add_version(key)
+        self._note_change(key)
         self._stored[key] = Stored(body, self._etag(body, headers), time.time(), headers)
         self.objects[key] = body
         self.archived.discard(key)
@@ -339,7 +361,7 @@ class S3Mock:
 
     def _read(self, request):
         stored = self.stored(request.key)
-        _require(stored, 404, "NoSuchKey")
+        _require(stored, 404, self.absent or "NoSuchKey")
         _require(request.method == "HEAD" or request.key not in self.archived, 403, "InvalidObjectState")
         _require(request.key not in self.kms_disabled, 400, "KMS.DisabledException")
         _require(request.headers.get("if-match", stored.etag) == stored.etag, 412, "PreconditionFailed")
@@ -354,6 +376,7 @@ class S3Mock:
         status = self.no_delete if self.no_delete in _PROTECTED else 403
         _require(not self.no_delete and key not in self.locked, status, _PROTECTED[status])
         self._add_version(key)
+        self._note_change(key)
         self.objects.pop(key, None)
         self._stored.pop(key, None)
 
