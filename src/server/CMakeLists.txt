@@ -38,7 +38,7 @@ raftkv_library(raftkv_jobs
           upkeep/replica_check.cc upkeep/session_limits_request.cc upkeep/timekeeper.cc upkeep/upkeep.cc
           upkeep/upkeep_plan.cc snapshot/backup.cc snapshot/snapshot_store.cc snapshot/token_bucket.cc
           backup/backup_policy.cc backup/backup_progress.cc backup/continuous_backup_owner.cc backup/backup_troubles.cc backup/continuous_backup.cc
-          backup/continuous_backup_jobs.cc backup/seen_series.cc
+          backup/continuous_backup_jobs.cc backup/seen_series.cc backup/shared_place_check.cc
           space/change_tally.cc space/growth.cc space/growth_cause.cc space/packing.cc
   DEPENDS raftkv_replica raftkv_backup raftkv_etcd_export raftkv_proto)
 target_compile_options(raftkv_jobs PRIVATE ${RAFTKV_COLD_CODE})

@@ -18,6 +18,12 @@ BackupTrouble DescribeTrouble(BackupWork work, const std::string& cause) {
     case BackupWork::kTrial:
       return {"this member could not back up if it became the leader: " + cause,
               "Give it the same access to the backup storage as the leader has.", true};
+    case BackupWork::kSharing:
+      return {"this member does not see the backup that the leader writes: " + cause,
+              "If each machine has a storage of its own, each has only the times when its member "
+              "led, and is lost with it. Let --backup-to name one storage that all members share, "
+              "such as a network disk or a bucket, and check that it is mounted.",
+              true};
     case BackupWork::kReading:
       return {"the backup can't be read back: " + cause,
               "Until it can, nobody knows whether it can be restored, and nothing expires. Check "

@@ -13,6 +13,7 @@ enum class BackupWork {
   kDamage,
   kLoss,
   kTrial,
+  kSharing,
   kReading,
   kReadingOlder,
   kOlderDamage,

@@ -44,6 +44,7 @@ ContinuousBackup::ContinuousBackup(const ServerOptions& options, uint64_t file_b
                 .quiet_ms = pace_.quiet_ms},
                &place_, this),
       planner_(pace_),
+      sharing_(&place_, std::chrono::milliseconds(2 * pace_.round_ms + pace_.grace_ms)),
       caretaker_({options.backup.retention_ms, options.backup.check_every_ms, pace_.grace_ms},
                  &place_, [this](uint64_t bytes) { return PaceReading(bytes); }),
       slow_reading_(kReadBackBytesPerSecond),
@@ -250,23 +251,23 @@ void ContinuousBackup::TryWritingIfDue(Clock::time_point now) {
   if (!known.has_full_copy() || now < next_retrial_ || (series == tried_in_ && now < next_trial_)) {
     return;
   }
-  Status status;
-  if (series != tried_in_ || !place_.is_bucket()) {
-    // A leader must also list and read. A member with a directory of its own finds nothing there.
-    const StatusOr<backup::Series> stored = backup::ReadMarks(&place_, series);
-    status = stored.status();
-    if (stored.ok() && stored->mark_name.number > 0) {
-      seen_.Add(history().id, series);
-    } else if (stored.ok() && seen_series().contains(series)) {
-      status = {Code::kNotFound,
-                place_.name() + " no longer shows the backup here; check that its disk is mounted"};
-    }
-  }
+  // A bucket charges for each request, so it is asked only until it has shown the series.
+  const bool looks = series != tried_in_ || !place_.is_bucket() || !seen_series().contains(series);
+  Status status = looks ? LookAtLeadersSeries(known, now) : Status::Ok();
+  const bool is_apart = status.code() == Code::kNotFound;
+  progress_.Note(BackupWork::kSharing, is_apart ? status : Status::Ok(), now);
   if (status.ok()) status = backup::TryWriting(&place_, series, Random());
-  progress_.Note(BackupWork::kTrial, status, now);
+  progress_.Note(BackupWork::kTrial, is_apart ? Status::Ok() : status, now);
   tried_in_ = status.ok() ? series : "";
   next_trial_ = now + std::chrono::milliseconds(pace_.trial_ms);
   if (!status.ok()) next_retrial_ = now + std::chrono::milliseconds(pace_.retry_ms);
+}
+
+Status ContinuousBackup::LookAtLeadersSeries(const peer::v1::BackupNote& known,
+                                             Clock::time_point now) {
+  RAFTKV_ASSIGN_OR_RETURN(const backup::Series stored, backup::ReadMarks(&place_, known.series()));
+  if (stored.mark_name.number > 0) seen_.Add(history().id, stored.name);
+  return sharing_.Judge(stored, Index(known.index()), now);
 }
 
 StatusOr<Index> ContinuousBackup::CatchUp() {

@@ -18,6 +18,7 @@
 #include "server/backup/backup_progress.h"
 #include "server/backup/copy_requests.h"
 #include "server/backup/seen_series.h"
+#include "server/backup/shared_place_check.h"
 #include "server/backup/watched_place.h"
 #include "server/config/options.h"
 #include "server/snapshot/backup.h"
@@ -115,6 +116,8 @@ class ContinuousBackup final : private backup::ShipperSource {
   void FollowRole();
   void Step();
   void TryWritingIfDue(Clock::time_point now);
+  // Returns kNotFound if this member's place is not the leader's.
+  Status LookAtLeadersSeries(const peer::v1::BackupNote& known, Clock::time_point now);
   Status Round(Marking marking);
   void NoteShipped();
   void NoteRestorable(const backup::Latest& latest, Clock::time_point at);
@@ -166,6 +169,7 @@ class ContinuousBackup final : private backup::ShipperSource {
   SeenSeries seen_;
   backup::Shipper shipper_;
   backup::Planner planner_;
+  SharedPlaceCheck sharing_;
   bool is_prepared_ = false;
   bool is_under_way_ = false;  // the last round of this term has succeeded
   bool is_mark_wanted_ = false;
