@@ -130,7 +130,11 @@ std::vector<Finding> CheckBackup(const raftkvpb::OverviewResponse& overview) {
                         "Unless you save snapshots yourself, nothing can bring the data back after "
                         "the loss of all members.")};
   }
-  findings.push_back(AboutNewestMoment(*best, error.empty() ? "" : ": " + error));
+  // Beside a problem, "ok" would contradict it.
+  Finding newest = AboutNewestMoment(*best, error.empty() ? "" : ": " + error);
+  if (newest.level != kOk || std::ranges::count(findings, kProblem, &Finding::level) == 0) {
+    findings.push_back(std::move(newest));
+  }
   if (!without.empty()) {
     findings.push_back(AboutBackup(kWarning, "there is no --backup-to on " + without,
                                    "Only the leader backs up. Give all members the same flags."));
