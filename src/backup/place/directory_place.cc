@@ -15,6 +15,7 @@
 #include <utility>
 
 #include "backup/place/paths.h"
+#include "common/files/inodes.h"
 #include "common/files/new_file.h"
 #include "common/random_id.h"
 #include "common/stop.h"
@@ -159,6 +160,7 @@ class DirectoryUpload final : public Upload {
   }
 
   Status Open() {
+    RAFTKV_RETURN_IF_ERROR(CheckInodes());
     // Somebody may remove the folder again while it is still empty.
     for (int tries = 0; tries < 100; ++tries) {
       if (directory_->MakeFolders(folder_) && file_.Create(temporary_).ok()) return CheckRoom(0);
@@ -181,6 +183,17 @@ class DirectoryUpload final : public Upload {
   }
 
  private:
+  // As with bytes, the backup stops well before a node on the same disk would have to.
+  Status CheckInodes() const {
+    if (directory_->keep_free_bytes == 0) return Status::Ok();
+    const std::optional<Inodes> inodes = CountInodes(directory_->root);
+    if (!inodes || inodes->free > 2 * inodes->reserve) return Status::Ok();
+    return {Code::kResourceExhausted,
+            fmt::format("can't write {}: its disk has only {} free inodes; remove files there, or "
+                        "back up to another disk",
+                        target_, inodes->free)};
+  }
+
   Status CheckRoom(uint64_t bytes) const {
     const uint64_t keep = directory_->keep_free_bytes;
     if (keep == 0) return Status::Ok();

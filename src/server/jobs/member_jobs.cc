@@ -19,7 +19,8 @@ MemberJobs::MemberJobs(const ServerOptions& options, LocalMember* member, Execut
                    ? BackupPolicy()
                    : BackupPolicy{options.backup.retention_ms, setup_.backup_place->key_id()})
                   .Encode()),
-      space_(options.free_space_reserve_bytes, member, options.quota_backend_bytes),
+      space_(options.free_space_reserve_bytes, member, options.quota_backend_bytes,
+             setup_.real_directory),
       backup_(MakeBackup(options)),
       timekeeper_(member, std::bind_front(&MemberRecord::PublishClock, &record_)),
       upkeep_(OptionsForUpkeep(options), member, executor),

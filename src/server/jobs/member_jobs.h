@@ -30,6 +30,7 @@ class MemberJobs {
     uint64_t backup_file_bytes = backup::kChangesFileBytes;
     uint64_t mebibyte = 1 << 20;                // the simulator shrinks fixed sizes with this
     start::RollbackGuard* rollbacks = nullptr;  // needed with a backup
+    std::string real_directory = {};            // see SpaceWatch
     OnUpkeepTimed on_timed = [](UpkeepTask, double) {};
     // Runs ten times a second. It must not write to the disk or wait for a flush, so that a disk that
     // hangs delays none of the short jobs.

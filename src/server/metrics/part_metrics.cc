@@ -324,6 +324,12 @@ void AddSizeMetrics(Scrape* out, store::Engine* engine, const SpaceWatch* space)
 void AddMetrics(Scrape* out, const MemberJobs* jobs) {
   out->SetGauge("raftkv_free_space_bytes", "Free space of the data directory's file system",
                 jobs->space().free_bytes());
+  if (const std::optional<Inodes> inodes = jobs->space().inodes()) {
+    out->SetGauge("raftkv_free_inodes", "Free inodes of the data directory's file system",
+                  inodes->free);
+    out->SetGauge("raftkv_reserved_inodes", "With fewer free inodes, this member raises NOSPACE",
+                  inodes->reserve);
+  }
   out->SetCounter("raftkv_replica_checks_total",
                   "Comparisons of the members' data that were started",
                   jobs->replica_check().started());

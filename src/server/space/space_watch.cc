@@ -20,11 +20,25 @@ std::optional<bool> SpaceAlarmChange(bool raised, uint64_t free_bytes, uint64_t 
   return std::nullopt;
 }
 
-SpaceWatch::SpaceWatch(uint64_t reserve_bytes, LocalMember* member, int64_t quota_bytes)
+SpaceWatch::SpaceWatch(uint64_t reserve_bytes, LocalMember* member, int64_t quota_bytes,
+                       const std::string& real_directory)
     : reserve_bytes_(reserve_bytes),
       quota_bytes_(quota_bytes > 0 ? static_cast<uint64_t>(quota_bytes) : UINT64_MAX),
       member_(member) {
   if (const StatusOr<uint64_t> free = member_->FreeBytes(); free.ok()) free_bytes_ = *free;
+  if (!real_directory.empty()) spare_inodes_.emplace(real_directory);
+  CountFreeInodes();
+}
+
+void SpaceWatch::CountFreeInodes() {
+  const std::optional<Inodes> counted = spare_inodes_ ? spare_inodes_->Balance() : std::nullopt;
+  if (counted) reserved_inodes_ = counted->reserve;
+  free_inodes_ = counted ? counted->free : UINT64_MAX;
+}
+
+std::optional<Inodes> SpaceWatch::inodes() const {
+  const Inodes seen{free_inodes_, reserved_inodes_};
+  return seen.free == UINT64_MAX ? std::nullopt : std::optional(seen);
 }
 
 uint64_t SpaceWatch::room_bytes() const { return Excess(free_bytes_, reserve_bytes_); }
@@ -66,6 +80,7 @@ void SpaceWatch::Step(Clock::time_point now) {
   }
   free_bytes_ = *free;
   unflushed_bytes_ = unflushed;
+  CountFreeInodes();
   const bool has_quota = quota_bytes_ != UINT64_MAX;
   if (reserve_bytes_ == 0 && !has_quota) return;
 
@@ -78,8 +93,11 @@ void SpaceWatch::Step(Clock::time_point now) {
 
   const bool is_raised = member_->has_space_alarm();
   std::optional<bool> change = SpaceAlarmChange(is_raised, usable, reserve_bytes_);
-  // The quota has a margin too, so that the alarm does not flap.
-  if (state_bytes > quota_bytes_ - (is_raised ? quota_bytes_ / 10 : 0))
+  // The quota and the inodes have a margin too, so that the alarm does not flap.
+  const bool lacks_inodes =
+      reserve_bytes_ > 0 &&
+      free_inodes_ < reserved_inodes_ + (is_raised ? reserved_inodes_ / 4 : 0);
+  if (lacks_inodes || state_bytes > quota_bytes_ - (is_raised ? quota_bytes_ / 10 : 0))
     change = is_raised ? std::nullopt : std::optional(true);
   if (is_raised || change == true) {
     level_ = DiskSpace::kFull;
@@ -92,10 +110,13 @@ void SpaceWatch::Step(Clock::time_point now) {
   has_lowered_ = !*change;
   quiet_until_ = now + kRepeatAfter;
   LogEvent(EventKind::kAlarm, LogLevel::kWarning,
-           "{} the NOSPACE alarm free_bytes={} reserve_bytes={} unflushed_bytes={}{}",
+           "{} the NOSPACE alarm free_bytes={} reserve_bytes={} unflushed_bytes={}{}{}",
            *change ? "raising" : "lowering", *free, reserve_bytes_, unflushed,
            has_quota ? fmt::format(" db_bytes={} quota_backend_bytes={}", state_bytes, quota_bytes_)
-                     : "");
+                     : "",
+           lacks_inodes ? fmt::format(" free_inodes={} reserved_inodes={}", free_inodes_.load(),
+                                      reserved_inodes_.load())
+                        : "");
   member_->ProposeAlarm(member_->id(), etcdserverpb::NOSPACE, *change);
 }
 

@@ -1,4 +1,5 @@
-// Watches the free disk space and the size of the data, and raises and lowers this member's NOSPACE alarm.
+// Watches the disk's free bytes and inodes and the size of the data, and raises and lowers this member's
+// NOSPACE alarm.
 //
 // A write takes space in the WAL at once, and up to twice as much again when the log and the applied
 // state are flushed. Half of the reserve is for those flushes. If they need more, the rest already
@@ -11,8 +12,10 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <string>
 
 #include "common/status.h"
+#include "server/space/spare_inodes.h"
 #include "server/view/local_member.h"
 
 namespace raftkv::server {
@@ -29,7 +32,9 @@ class SpaceWatch {
   using Clock = std::chrono::steady_clock;
 
   // The arguments are --free-space-reserve-bytes and --quota-backend-bytes. Each is off at 0.
-  SpaceWatch(uint64_t reserve_bytes, LocalMember* member, int64_t quota_bytes = 0);
+  // Inodes are counted in `real_directory`, which a simulated member lacks.
+  SpaceWatch(uint64_t reserve_bytes, LocalMember* member, int64_t quota_bytes = 0,
+             const std::string& real_directory = "");
 
   void Step(Clock::time_point now);
   // Returns whether so much was applied since the last step that the next one must not wait for its
@@ -38,6 +43,7 @@ class SpaceWatch {
 
   DiskSpace level() const { return level_; }
   uint64_t free_bytes() const { return free_bytes_; }
+  std::optional<Inodes> inodes() const;
   uint64_t free_bytes_after_flush() const;
   // Returns how many more bytes fit on the disk before the alarm is raised.
   uint64_t room_bytes() const;
@@ -52,12 +58,17 @@ class SpaceWatch {
   uint64_t WriteBytesLimit(size_t members) const;
 
  private:
+  void CountFreeInodes();
+
   const uint64_t reserve_bytes_;
   const uint64_t quota_bytes_;  // UINT64_MAX: none
   LocalMember* const member_;
   std::mutex mutex_;               // held during a step
   Clock::time_point quiet_until_;  // no alarm is proposed, and no error logged, before then
   bool has_lowered_ = false;       // the last proposal was to lower the alarm
+  std::optional<SpareInodes> spare_inodes_;
+  std::atomic<uint64_t> free_inodes_{UINT64_MAX};  // the maximum if they are not counted
+  std::atomic<uint64_t> reserved_inodes_{0};
   std::atomic<DiskSpace> level_{DiskSpace::kPlenty};
   std::atomic<uint64_t> free_bytes_{0};
   std::atomic<uint64_t> unflushed_bytes_{0};
