@@ -50,6 +50,7 @@ MemberJobs::Setup Housekeeping::SetupForJobs(backup::Place* backup_place,
                                              start::RollbackGuard* rollbacks, Metrics* metrics) {
   MemberJobs::Setup setup{backup_place, member_->memory()->ForBuffer(backup::kChangesFileBytes)};
   setup.rollbacks = rollbacks;
+  setup.real_directory = member_->identity().data_dir;
   std::map<UpkeepTask, prometheus::Histogram*> durations;
   for (const UpkeepTask task : {UpkeepTask::kFlush, UpkeepTask::kFlushLog, UpkeepTask::kSpace}) {
     durations[task] = UpkeepDurations(metrics, task);
