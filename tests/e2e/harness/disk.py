@@ -9,11 +9,11 @@ def free_bytes(path):
     return info.f_bavail * info.f_frsize
 
 
-def small_file_system(path, mib=512):
+def small_file_system(path, mib=512, inodes=None):
     """A file system of its own where that is allowed, so that nothing else fills or frees it."""
     path.mkdir()
-    done = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}m", "tmpfs", path],
-                          capture_output=True, check=False)
+    options = f"size={mib}m" + (f",nr_inodes={inodes}" if inodes else "")
+    done = subprocess.run(["mount", "-t", "tmpfs", "-o", options, "tmpfs", path], capture_output=True, check=False)
     return done.returncode == 0
 
 

@@ -329,6 +329,12 @@ class Examination {
 
   void Space(const MemberOverview& member) {
     constexpr uint64_t kFreeMin = 2'000'000'000;
+    const double inodes = MetricOf(member, "raftkv_free_inodes");
+    if (inodes < 4 * MetricOf(member, "raftkv_reserved_inodes")) {
+      Warning(fmt::format("the disk of {} has only {:.0f} free inodes", NameOf(member), inodes),
+              "Each file needs one, so puts stop as on a full disk. Find the program that keeps "
+              "many files there, as with 'du --inodes', and remove them.");
+    }
     const auto free = static_cast<uint64_t>(MetricOf(member, "raftkv_free_space_bytes"));
     const auto used = static_cast<uint64_t>(member.report().status().dbsize());
     if (free >= std::max(used, kFreeMin)) return;
