@@ -1,6 +1,7 @@
 #include "datadir/member_roles.h"
 
 #include <algorithm>
+#include <ranges>
 #include <sstream>
 #include <utility>
 
@@ -33,6 +34,22 @@ NodeId FindPredecessor(const RestoredMember& member, const Membership& former,
     if (each.name() == member.name && !former.InfoOf(id).site.empty()) return id;
   }
   return {};
+}
+
+// Returns the feature level that the source of a restore is known to have reached. A level that is too
+// low can be finalized, but one that is too high ends a hold for good.
+uint32_t LevelOfSource(const Membership& former, std::span<const etcdserverpb::Member> published) {
+  // A salvage has no configuration, and a file in etcd's format may have none. etcd's own has no levels.
+  const bool knows_members = !former.All().empty();
+  std::map<NodeId, uint32_t> levels;
+  uint32_t reached = store::kOldestFeatureLevel;
+  for (const etcdserverpb::Member& member : published) {
+    const NodeId id(member.id());
+    if (!knows_members || former.Contains(id)) levels[id] = member.feature_level();
+    reached = std::max(reached, member.finalized_level());
+  }
+  if (!levels.empty()) reached = std::max(reached, std::ranges::min(levels | std::views::values));
+  return std::min(reached, store::kFeatureLevel);
 }
 
 }  // namespace
@@ -104,11 +121,13 @@ void SetRestoredMembers(std::vector<RestoredMember> members, store::RestoreOptio
   };
   options->on_made = [](const store::EngineOptions& engine, const Membership& former,
                         std::span<const etcdserverpb::Member> published) {
-    const uint32_t level =
-        std::max(LowestPublishedLevel(former, published), store::kOldestFeatureLevel);
-    if (level == store::kFeatureLevel) return Status::Ok();
-    return WriteMarker(engine.path, kRestoredLevelFile, std::to_string(level) + "\n", engine.env);
+    return WriteRestoredLevel(engine, LevelOfSource(former, published));
   };
+}
+
+Status WriteRestoredLevel(const store::EngineOptions& engine, uint32_t level) {
+  if (level == store::kFeatureLevel) return Status::Ok();
+  return WriteMarker(engine.path, kRestoredLevelFile, std::to_string(level) + "\n", engine.env);
 }
 
 uint32_t ReadRestoredLevel(const std::string& data_dir, rocksdb::Env* env) {

@@ -43,6 +43,9 @@ Membership RestoredMembership(const std::vector<RestoredMember>& members, const 
 // Makes `options` restore a cluster with that configuration.
 void SetRestoredMembers(std::vector<RestoredMember> members, store::RestoreOptions* options);
 
+// Notes the feature level of the data in a new database, at which --hold-upgrades goes on.
+Status WriteRestoredLevel(const store::EngineOptions& engine, uint32_t level);
+
 // Returns the feature level of the cluster that the directory was restored from, or this version's.
 uint32_t ReadRestoredLevel(const std::string& data_dir, rocksdb::Env* env);
 
