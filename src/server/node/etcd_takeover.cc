@@ -16,6 +16,7 @@
 #include "common/random_id.h"
 #include "common/stop.h"
 #include "datadir/markers.h"
+#include "datadir/member_roles.h"
 #include "datadir/new_directory.h"
 #include "etcd/convert.h"
 #include "etcd/file_stamps.h"
@@ -24,6 +25,7 @@
 #include "server/node/node_directory.h"
 #include "server/process/systemd.h"
 #include "store/files/engine_files.h"
+#include "store/records/command.h"
 #include "wal/first_start.h"
 #include "wal/log_store.h"
 
@@ -213,6 +215,8 @@ class Takeover {
       return BeginEmpty();
     }
     RAFTKV_RETURN_IF_ERROR(etcd::AdoptSecrets(engine_, chosen));
+    // etcdutl may have restored this directory for a cluster that holds an upgrade.
+    RAFTKV_RETURN_IF_ERROR(datadir::WriteRestoredLevel(engine_, store::kOldestFeatureLevel));
     RAFTKV_RETURN_IF_ERROR(MarkConverted());
     return store::RenameNew(engine_.path, datadir::DatabasePath(own_path_));
   }
