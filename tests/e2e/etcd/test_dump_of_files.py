@@ -51,7 +51,7 @@ def test_etcds_directory_is_read_with_its_log(make_cluster):
 
 def test_any_two_are_compared(make_cluster, tmp_path):
     (node,) = make_cluster(1).nodes
-    restore(node, SNAPSHOT)
+    restore(node, SNAPSHOT, "--no-bump-revision")
     assert "they agree" in raftkv_dump("diff", SNAPSHOT, node.data_dir)
     root = log_in(node.start().wait_ready().client, "root", "root-secret")
     Auth(root).UserChangePassword(name="app", password="another")

@@ -5,6 +5,7 @@ import json
 import os
 import random
 import subprocess
+import time
 
 import pytest
 from harness.auth import (BAD_TOKEN, DENIED, NOBODY, OK, ROOT_PASSWORD, Auth, enable, log_in, log_in_root, outcome)
@@ -36,7 +37,7 @@ def test_a_snapshot_of_a_newer_etcd_is_restored_whole(make_cluster, version):
     assert status["hash"] == json.loads(etcdctl("snapshot", "status", path, "-w", "json"))["hash"]
     cluster = make_cluster(3)
     for node in cluster.nodes:
-        restore(node, path, "--skip-hash-check", "--wal-dir", "unused")
+        restore(node, path, "--no-bump-revision", "--skip-hash-check", "--wal-dir", "unused")
     first, second, _ = cluster.start().nodes
     assert outcome(rows_of, first.client) == NOBODY
     # A token of one member is good at all.
@@ -49,6 +50,22 @@ def test_a_snapshot_of_a_newer_etcd_is_restored_whole(make_cluster, version):
     assert outcome(app.get, b"/leased") == DENIED
     Leases(root).revoke(root.range(b"/leased").kvs[0].lease)
     assert root.get(b"/leased") is None
+
+
+def test_no_restore_of_an_etcd_snapshot_gives_out_a_revision_again(make_cluster):
+    seen = status_of(SAMPLE)["revision"] + 1_000_000  # etcd went on after the snapshot
+    for size in (1, 3):
+        cluster = make_cluster(size)
+        for node in cluster.nodes:
+            restore(node, SAMPLE)
+        root = log_in(cluster.start().nodes[0].client, "root", "root-secret")
+        assert rows_of(root) == sample_rows("etcd-3.6.keys.json")
+        assert "compacted" in outcome(rows_of, root, 50)
+        revision = root.put(b"k", b"v").header.revision
+        assert revision > seen
+        seen = revision
+        cluster.kill()
+        time.sleep(1)  # The new revision comes from the clock's seconds.
 
 
 def test_the_flags_of_etcdutl_raise_the_revision(make_cluster):
@@ -72,7 +89,7 @@ def test_a_random_history_goes_to_raftkv_and_back(make_cluster, tmp_path, seed):
     raftkvctl([first], "--user", f"root:{ROOT_PASSWORD}", "snapshot", "save", tmp_path / "in.db")
 
     (ours,) = make_cluster(1).nodes
-    restore(ours, tmp_path / "in.db")
+    restore(ours, tmp_path / "in.db", "--no-bump-revision")
     root = log_in_root(ours.start().wait_ready().client)
     assert_answers(root, expected, history.compacted, why)
     history.write(root, 40)

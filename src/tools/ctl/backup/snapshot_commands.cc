@@ -91,28 +91,21 @@ Status RestoreOwnFile(const RestoreFlags& flags, const std::string& data_dir,
   });
 }
 
-// If raftkv wrote the file, the revision is raised as for any backup. If etcd wrote it, the revision
-// stays by default, as with etcdutl.
-Status RestoreEtcdFile(const Output& output, const RestoreFlags& flags, const std::string& data_dir,
+Status RestoreEtcdFile(const RestoreFlags& flags, const std::string& data_dir,
                        store::RestoreOptions options, store::SnapshotFileInfo* info) {
   Progress shown("reading the snapshot");
   etcd::Progress progress(shown.Renamer(), nullptr);
   const auto rule =
       flags.skip_hash_check ? etcd::DigestRule::kIgnored : etcd::DigestRule::kRequired;
   RAFTKV_ASSIGN_OR_RETURN(const auto database, etcd::OpenDatabase(flags.path, rule, &progress));
-  if (!database->is_own() && options.revision_bump.value_or(0) == 0) {
-    options.revision_bump = 0;
+  // With etcdutl, --bump-revision 0 keeps the key history too.
+  if (!database->is_own() && options.revision_bump == 0) {
     options.mark_compacted = flags.asks_to_mark_compacted;
   }
-  RAFTKV_RETURN_IF_ERROR(MakeNewDirectory(data_dir, [&]() -> Status {
+  return MakeNewDirectory(data_dir, [&]() -> Status {
     RAFTKV_ASSIGN_OR_RETURN(*info, etcd::Import(*database, options, &progress));
     return Status::Ok();
-  }));
-  if (!flags.bump_revision && options.revision_bump == 0) {
-    *output.err << "raftkvctl: etcd's revisions are kept. If clients have seen later ones, restore "
-                   "again with --bump-revision 1000000000\n";
-  }
-  return Status::Ok();
+  });
 }
 
 // etcd gives a snapshot without asking its leader, and does not say so. Returns "" if a read shows
@@ -253,7 +246,7 @@ int RunSnapshotRestore(const Output& output, const RestoreFlags& flags) {
   if (!kind.ok()) return Fail(output, kCommand, kind.status().message());
   store::SnapshotFileInfo info;
   const Status status = *kind == etcd::FileKind::kEtcdDatabase
-                            ? RestoreEtcdFile(output, flags, data_dir, *options, &info)
+                            ? RestoreEtcdFile(flags, data_dir, *options, &info)
                             : RestoreOwnFile(flags, data_dir, *options, &info);
   if (!status.ok()) return Fail(output, kCommand, status.message());
   *output.err << "raftkvctl: restored revision " << info.header.applied.revision << " ("
