@@ -9,7 +9,7 @@ else()
 endif()
 
 set(messages "")
-foreach(name auth kv rpc rights lock election monitor activity revisions recovery raft health reflection etcd_files rules cluster)
+foreach(name auth kv rpc rights lock election monitor activity revisions recovery raft health reflection etcd_files rules cluster start)
   add_custom_command(
     OUTPUT ${generated}/${name}.pb.cc ${generated}/${name}.pb.h
     COMMAND protobuf::protoc --cpp_out=${generated} -I ${CMAKE_CURRENT_SOURCE_DIR} ${name}.proto
@@ -37,7 +37,7 @@ set_target_properties(raftkv_proto PROPERTIES UNITY_BUILD_MODE GROUP)
 foreach(name kv rpc raft)
   set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES UNITY_GROUP frequent)
 endforeach()
-foreach(name auth rights lock election monitor activity revisions recovery health reflection etcd_files rules cluster)
+foreach(name auth rights lock election monitor activity revisions recovery health reflection etcd_files rules cluster start)
   set_source_files_properties(${generated}/${name}.pb.cc PROPERTIES UNITY_GROUP rare)
 endforeach()
 target_include_directories(raftkv_proto SYSTEM PUBLIC ${generated})

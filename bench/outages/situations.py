@@ -49,7 +49,7 @@ def lose_leader(how: str, trial: Trial) -> None:
 def note_diagnosis(trial: Trial, sick: Node) -> None:
     if not trial.cluster.etcd:
         doctor = run_raftkvctl(trial.cluster.others(sick), "doctor")
-        findings = [line for line in doctor.stdout.decode().splitlines() if not line.startswith("ok")]
+        findings = [line for line in doctor.stdout.decode().splitlines() if not line.startswith(("ok", "unknown"))]
         trial.figures["doctor_names_it"] = doctor.returncode != 0 and any(sick.name in line for line in findings)
 
 

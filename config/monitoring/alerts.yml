@@ -168,6 +168,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} meets nodes that hold another history. Run raftkvctl doctor, and choose which data to keep."
 
+      - alert: RaftkvWaits
+        expr: raftkv_waiting > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} serves no keys, because its data may be old, missing or split. Run raftkvctl recover there."
+
       - alert: RaftkvRolledBack
         expr: raftkv_rollback_detected > 0
         for: 1m

@@ -200,10 +200,8 @@ std::string ListChoices(const std::vector<const Series*>& choices) {
   return text;
 }
 
-StatusOr<std::vector<std::string>> FindBackupsOf(Place* place, ClusterId cluster_of_flags,
-                                                 const std::vector<std::string>& peer_urls) {
-  RAFTKV_RETURN_IF_ERROR(place->Prepare());
-  RAFTKV_ASSIGN_OR_RETURN(const std::vector<Series> all, ReadOtherOutlines(place, /*own=*/""));
+std::vector<Series> FindBackupsOf(const std::vector<Series>& all, ClusterId cluster_of_flags,
+                                  const std::vector<std::string>& peer_urls) {
   Series node;
   node.label.peer_urls.insert(peer_urls.begin(), peer_urls.end());
   std::vector<const Series*> found;
@@ -214,9 +212,15 @@ StatusOr<std::vector<std::string>> FindBackupsOf(Place* place, ClusterId cluster
       found.push_back(&series);
     }
   }
-  std::vector<std::string> lines;
-  for (const Series* series : LastOfEachLog(found)) lines.push_back(DescribeSeries(*series));
-  return lines;
+  std::vector<Series> last;
+  for (const Series* series : LastOfEachLog(found)) last.push_back(*series);
+  std::ranges::stable_sort(last, std::greater(), &Series::LastTimeMs);
+  // Clocks may be wrong, so a series that has replaced others comes before them.
+  std::ranges::stable_partition(last, [&found](const Series& series) {
+    return std::ranges::none_of(found,
+                                [&](const Series* other) { return other->Supersedes(series); });
+  });
+  return last;
 }
 
 std::vector<ForeignSeries> FindForeignSeries(const Series& own, const std::vector<Series>& others) {

@@ -51,11 +51,10 @@ std::vector<const Series*> LastOfEachLog(const std::vector<const Series*>& all);
 // Returns a line for each series, with its flag and its description. Each begins with a newline.
 std::string ListChoices(const std::vector<const Series*>& choices);
 
-// Describes each history in the place that may be the lost cluster of a node with these flags: it
-// has or had a full copy, and it has that cluster id or shares a peer URL. Creates
-// the place if it is a missing directory.
-StatusOr<std::vector<std::string>> FindBackupsOf(Place* place, ClusterId cluster_of_flags,
-                                                 const std::vector<std::string>& peer_urls);
+// Returns the last series of each log in `all` that may be of the lost cluster of a node with these flags: it
+// has that cluster id, or shares a peer URL. The one that was written last comes first.
+std::vector<Series> FindBackupsOf(const std::vector<Series>& all, ClusterId cluster_of_flags,
+                                  const std::vector<std::string>& peer_urls);
 
 // Describes a series that could be mistaken for the cluster's own.
 struct ForeignSeries {

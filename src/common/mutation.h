@@ -82,6 +82,8 @@ enum class Mutation : uint8_t {
   kInnerCallLosesKeys,    // a service that calls another gets no keys that were encoded apart
   kLeaseEndsInPart,       // the end of a lease deletes only as many keys as one slice holds
   kDelayReorders,         // a write overtakes an earlier one of its connection that is delayed
+  kBackupIgnoredAtStart,  // empty members found a cluster beside its backup
+  kDoubtsIgnored,         // a member serves although it knows of writes that it lacks
   kCount,
 };
 
@@ -152,7 +154,9 @@ inline constexpr std::array<std::string_view, static_cast<size_t>(Mutation::kCou
     "rollback-unnoticed",
     "inner-call-loses-keys",
     "lease-ends-in-part",
-    "delay-reorders"};
+    "delay-reorders",
+    "backup-ignored-at-start",
+    "doubts-ignored"};
 
 #ifdef RAFTKV_MUTATIONS
 inline Mutation active_mutation = [] {

@@ -59,7 +59,7 @@ struct ForceOptions {
   HistoryId new_history;  // random
   // The backup's revision, if it was ahead of this member. Then even the only voter may lack writes.
   int64_t backup_revision = 0;
-  bool is_takeover = false;  // as in RecoverRequest
+  bool is_takeover = false;  // as in raftkvpb::RecoverRequest
 };
 
 // Changes the database in one synced batch, so a crash leaves the old member or the new one. Call it

@@ -5,8 +5,8 @@
 #include <sstream>
 #include <utility>
 
-#include "datadir/marker_files.h"
 #include "datadir/open.h"
+#include "datadir/small_files.h"
 #include "store/records/command.h"
 #include "wal/log_store.h"
 
@@ -127,12 +127,12 @@ void SetRestoredMembers(std::vector<RestoredMember> members, store::RestoreOptio
 
 Status WriteRestoredLevel(const store::EngineOptions& engine, uint32_t level) {
   if (level == store::kFeatureLevel) return Status::Ok();
-  return WriteMarker(engine.path, kRestoredLevelFile, std::to_string(level) + "\n", engine.env);
+  return WriteSmallFile(engine.path, kRestoredLevelFile, std::to_string(level) + "\n", engine.env);
 }
 
 uint32_t ReadRestoredLevel(const std::string& data_dir, rocksdb::Env* env) {
   uint32_t level = 0;
-  std::istringstream(ReadMarker(DatabasePath(data_dir), kRestoredLevelFile, env).value_or("")) >>
+  std::istringstream(ReadSmallFile(DatabasePath(data_dir), kRestoredLevelFile, env).value_or("")) >>
       level;
   return level == 0 ? store::kFeatureLevel : std::min(level, store::kFeatureLevel);
 }

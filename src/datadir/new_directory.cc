@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "common/events/event_file.h"
-#include "datadir/markers.h"
+#include "datadir/file_names.h"
 #include "store/files/engine_files.h"
 
 namespace raftkv::datadir {
@@ -23,8 +23,9 @@ Status MakePrivateDirectory(const std::string& path) {
 bool HoldsNoData(std::string_view name) {
   // What a start leaves that has waited or was cut short, and what a file system has in its root.
   constexpr std::string_view kNames[] = {
-      "raftkv.lock", "first-start",     "first-start.new", "given-id.new",  "db.bootstrap",
-      "lost+found",  kSelfSignedFolder, kRestoringFolder,  kRestoredMarker, "restored.new"};
+      "raftkv.lock",  "first-start",  "first-start.new", "start-record.new", "db.bootstrap",
+      "given-id.new", "restored.new", "lost+found",      kSelfSignedFolder,  kRestoringFolder,
+      kRequestFile,   "request.new",  kResponseFile,     "response.new"};
   return std::ranges::count(kNames, name) > 0 || IsJournalFile(name);
 }
 

@@ -7,9 +7,9 @@
 
 #include "common/events/events.h"
 #include "datadir/history_record.h"
-#include "datadir/marker_files.h"
-#include "datadir/markers.h"
 #include "datadir/member_roles.h"
+#include "datadir/small_files.h"
+#include "datadir/start_record.h"
 #include "store/records/command.h"
 #include "store/tables/cluster_state.h"
 
@@ -79,8 +79,8 @@ StatusOr<Recovered> Recover(store::Engine* engine, const RecoveryOptions& option
     return is_foreign ? Status(Code::kCorruption, fence.status().message()) : fence.status();
   }
   recovered.found_fence = fence->has_value();
-  recovered.is_contradicted =
-      ReadMarker(options.data_dir, kContradictedMarker, options.env).has_value();
+  const StatusOr<StartRecord> record = ReadStartRecord(options.data_dir, options.env);
+  recovered.is_contradicted = record.ok() && record->is_contradicted();
   RAFTKV_ASSIGN_OR_RETURN(recovered.verdict,
                           wal::CheckStart(recovered.log, *fence, identity.node, options.data_dir));
   RAFTKV_ASSIGN_OR_RETURN(recovered.kv_store, store::KvStore::Open(engine));

@@ -29,7 +29,7 @@ raftkv_library(raftkv_replica
           health/health.cc health/health_judge.cc health/work_trend.cc replica/replica_health.cc replica/replica_holds.cc
           health/leader_preference.cc replica/replica_sites.cc replica/site_rules.cc
           replica/forwards.cc replica/pending_reads.cc replica/proposals.cc
-  DEPENDS raftkv_datadir raftkv_rooms)
+  DEPENDS raftkv_start raftkv_datadir raftkv_rooms)
 
 # The work that a member does by itself, which the simulator also runs.
 raftkv_library(raftkv_jobs
@@ -76,8 +76,8 @@ raftkv_library(raftkv_server
     upkeep/token_use_sync.cc
     http/piece_queue.cc http/gateway/calls.cc http/gateway/messages.cc
     http/wire/clients.cc http/wire/exchange.cc http/wire/http1_connection.cc http/wire/http2_request.cc
-    node/recovery_watch.cc peer/recovery_calls.cc peer/port_probe.cc
-    node/backup_disk.cc node/restore_report.cc node/relayed_call.cc
+    node/recovery_watch.cc peer/recovery_calls.cc peer/standing_codec.cc peer/port_probe.cc
+    node/backup_disk.cc node/wait_report.cc node/relayed_call.cc
     activity/activity_recorder.cc activity/call_trace.cc activity/client_table.cc activity/event_journal.cc
     activity/key_space.cc activity/lock_list.cc activity/slow_log.cc activity/traffic.cc
     grpc/deferred_sender.cc http/gateway/long_json.cc http/long_text.cc

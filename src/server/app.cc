@@ -99,8 +99,8 @@ void App::Assemble(wal::CommitNote commit_note) {
   // The member has copied the list of lease commands, so free this one.
   directory_.started->data.recovered.summary.ForgetLeaseCommandsTo(member_->recovered().log.last);
   recovery_watch_ =
-      std::make_unique<RecoveryWatch>(*directory_.started, member_.get(), certificates_, &metrics_,
-                                      std::bind_front(&App::End, this));
+      std::make_unique<RecoveryWatch>(options_, *directory_.started, member_.get(), certificates_,
+                                      &metrics_, std::bind_front(&App::End, this));
 
   NodeApi::Parts parts;
   parts.engine = member_->engine();
@@ -135,6 +135,7 @@ void App::Assemble(wal::CommitNote commit_note) {
     AddMetrics(out, "client", certificates_.client.own.get());
     AddMetrics(out, "peer", certificates_.peer.own.get());
   });
+  recovery_watch_->Guard(api_.get());
   api_->cluster().SetForeignNodes(
       [this] { return recovery_watch_->supervisor().ForeignNodesEverSeen(); });
   for (const MemberOptions& each : identity().initial_cluster)
@@ -181,7 +182,7 @@ bool App::WaitUntilWorking() {
     while (works.wait_for(kPause) != std::future_status::ready) {
       if (stop_.stop_requested()) return false;
     }
-    if (!works.get()) continue;
+    if (!works.get() || !api_->path().CheckNotWithheld().ok()) continue;
     // Scripts go on with the list of members, and expect this one's name and client URLs there. They
     // also expect a member that was added as a voter to serve them, which it does once it is promoted.
     // Both take a write, which a sick cluster may refuse, so the wait is bounded.
@@ -237,7 +238,7 @@ void App::UpdateGrpcHealth() {
   const std::lock_guard lock(grpc_health_mutex_);
   const RaftLoop& raft = member_->raft_loop();
   front_ends_->SetServing(knows_leader_ && raft.has_replayed() && !raft.health().is_sick() &&
-                          !stopping_);
+                          api_->path().CheckNotWithheld().ok() && !stopping_);
 }
 
 void App::OnMembershipCommitted(const Membership& membership) {
@@ -257,6 +258,7 @@ bool App::IsReadOnly() { return !api_->path().CheckWritable().ok(); }
 void App::LookForLeader() {
   api_->leases().LookForLeader();
   api_->lock_retries().Tick();
+  if (knows_leader_) UpdateGrpcHealth();
   // Clients that share the loop notice a hang by themselves, because their pings get no answer.
   if (!client_loops_.empty() && !stopping_ && member_->raft_loop().LookForHang())
     OnHealthChange(member_->raft_loop().health());

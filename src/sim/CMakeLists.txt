@@ -2,12 +2,12 @@
 # library: a program has to name it.
 raftkv_library(raftkv_sim
   SOURCES cluster.cc faults.cc network.cc plan.cc runner.cc simulation.cc summary.cc world.cc bad_days/site.cc
-          bad_days/old_copies.cc bad_days/story.cc bad_days/two_sites.cc
+          bad_days/old_copies.cc bad_days/operator.cc bad_days/story.cc bad_days/two_sites.cc
           clients/filler.cc clients/kv_clients.cc clients/lease_clients.cc clients/list_clients.cc
           clients/requests.cc clients/rights_client.cc clients/watch_clients.cc host/executor.cc host/host.cc
           host/host_calls.cc host/host_views.cc host/host_volume.cc host/threads.cc judges/backup_judge.cc
           judges/bad_table.cc judges/checker.cc judges/checker_branches.cc judges/fork_judge.cc judges/history_judge.cc
-          judges/key_history.cc judges/rights_model.cc judges/watcher.cc machine/coroutine.cc machine/disk.cc
+          judges/key_history.cc judges/loss_judge.cc judges/rights_model.cc judges/watcher.cc machine/coroutine.cc machine/disk.cc
           machine/env.cc machine/file_system.cc machine/workers.cc node/front_end.cc node/node.cc
           node/node_calls.cc node/services.cc clients/limited_client.cc
           recovery/memory_place.cc sickness/availability_judge.cc

@@ -70,7 +70,7 @@ store::KeyCountLimits ChooseCountLimits(Rng* rng) {
 void ChooseFaults(Rng* rng, const PlanLimits& limits, Plan* plan) {
   std::set<Fault> wanted = limits.with;
   if (limits.is_bad_day || limits.has_old_copies) wanted.insert(Fault::kMishap);
-  if ((limits.is_bad_day || limits.has_old_copies) && rng->Percent(75)) wanted.insert(Fault::kHeal);
+  if ((limits.is_bad_day || limits.has_old_copies) && rng->Percent(35)) wanted.insert(Fault::kHeal);
   if (limits.has_sick_members) wanted.insert(Fault::kIllness);
   if (limits.has_filling_disks) wanted.insert(Fault::kFilling);
   const auto sometimes = [&](Fault fault, uint64_t percent, uint64_t low, uint64_t high) {
@@ -241,8 +241,8 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   if (plan.of(Fault::kMishap) > 0) {
     plan.think_us = 300 * kMillisecond;  // such runs are long
     node.request_timeout_us = 1500 * kMillisecond;
-    if (rng.Percent(40)) plan.start.state = start::InitialState::kAuto;
-    plan.start.restore.if_empty = rng.Percent(35);
+    if (rng.Percent(25)) plan.start.state = start::InitialState::kAuto;
+    plan.start.restore.if_empty = rng.Percent(25);
   }
   if (limits.has_sites) {
     plan.has_sites = true;
@@ -250,7 +250,7 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   }
   if (limits.has_old_copies) {
     plan.has_old_copies = true;
-    plan.start.restore.if_empty = rng.Percent(60);
+    plan.start.restore.if_empty = rng.Percent(40);
     if (rng.Percent(15)) plan.nodes = 1;
   }
   if (plan.of(Fault::kFilling) > 0) plan.mebibyte = 16 << 10;
@@ -281,7 +281,8 @@ Plan MakePlan(uint64_t seed, const PlanLimits& limits) {
   for (const Fault fault : limits.without) plan.faults[static_cast<size_t>(fault)] = 0;
   plan.start.heals = plan.of(Fault::kHeal) > 0;
   plan.has_backup = plan.of(Fault::kBackup) + plan.of(Fault::kMishap) > 0;
-  plan.start.has_backup = node.replica.awaits_backup = plan.has_backup;
+  node.replica.awaits_backup = plan.has_backup;
+  if (plan.has_backup) plan.start.backup_place = "backup";
   if (limits.steps) plan.steps = *limits.steps;
   if (limits.clients) plan.clients = std::min(plan.clients, *limits.clients);
   if (plan.clients > 0) plan.readers = std::min(plan.readers, plan.clients - 1);

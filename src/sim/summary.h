@@ -24,6 +24,8 @@ enum class Event : uint8_t {
   kRepairedUnaided,
   kTotalLoss,
   kRestored,
+  kChoice,  // an operator takes one that `recover` offers
+  kRepairedByHand,
   // The rest happens only with sites.
   kSiteSwitch,
   kCrashInSwitch,
@@ -31,10 +33,10 @@ enum class Event : uint8_t {
   kNomination
 };
 inline constexpr std::array kEventNames{
-    "missing-volumes", "old-copy",         "swapped-volumes", "mistaken-recovery",
-    "lost-majority",   "damage",           "crash-in-start",  "set-aside",
-    "member-heal",     "repaired-unaided", "total-loss",      "restored",
-    "site-switch",     "crash-in-switch",  "takeover",        "nomination"};
+    "missing-volumes", "old-copy",       "swapped-volumes", "mistaken-recovery", "lost-majority",
+    "damage",          "crash-in-start", "set-aside",       "member-heal",       "repaired-unaided",
+    "total-loss",      "restored",       "choice",          "repaired-by-hand",  "site-switch",
+    "crash-in-switch", "takeover",       "nomination"};
 
 // Lists what the members' own jobs do.
 enum class Job : uint8_t {

@@ -7,6 +7,7 @@
 #include "sim/host/threads.h"
 #include "sim/judges/backup_judge.h"
 #include "sim/judges/history_judge.h"
+#include "sim/judges/loss_judge.h"
 #include "sim/machine/seams.h"
 #include "sim/network.h"
 
@@ -17,6 +18,7 @@ World::World(const Plan& plan, bool trace)
       make_scheduler([this](Host* host) { return std::make_unique<Threads>(this, host); }),
       network(std::make_unique<Network>(this)),
       histories(std::make_unique<HistoryJudge>(this)),
+      losses(std::make_unique<LossJudge>(this)),
       backups(std::make_unique<BackupJudge>(this)),
       plan_(plan),
       trace_(trace) {

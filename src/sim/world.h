@@ -18,6 +18,7 @@ namespace raftkv::sim {
 
 class BackupJudge;
 class HistoryJudge;
+class LossJudge;
 class Host;
 class Network;
 class Scheduler;
@@ -75,6 +76,7 @@ class World {
   std::function<std::unique_ptr<Scheduler>(Host*)> make_scheduler;
   const std::unique_ptr<Network> network;
   const std::unique_ptr<HistoryJudge> histories;
+  const std::unique_ptr<LossJudge> losses;
   const std::unique_ptr<BackupJudge> backups;
   std::vector<std::unique_ptr<Host>> hosts;
 

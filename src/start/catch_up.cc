@@ -2,7 +2,7 @@
 #include <algorithm>
 #include "common/events/events.h"
 #include "common/membership_codec.h"
-#include "datadir/marker_files.h"
+#include "datadir/small_files.h"
 #include "store/snapshot/snapshot_sink.h"
 
 namespace raftkv::start {

@@ -60,30 +60,11 @@ FounderAnswers ReadFounderAnswers(const Facts& facts, std::span<const Peer> peer
   return answers;
 }
 
-// With `auto`, nobody has said that the cluster is new. If it has a backup, then it has lost its data,
-// and founding it again would serve an empty store without logins.
-std::optional<Decision> WaitIfBackedUp(const Facts& facts) {
-  if (!facts.backups) return Decision{Action::kListBackups};
-  const StatusOr<std::vector<std::string>>& backups = *facts.backups;
-  if (backups.ok() && backups->empty()) return std::nullopt;
-  const std::string why =
-      backups.ok()
-          ? "no member has data, but the backup has " + Join(*backups, "; ") +
-                ". So this is a loss, and not a first start. Stop the members, mount their volumes "
-                "or add --restore-if-empty, and start them again"
-          : "the backup can't be listed, so a first start can't be told from a loss of "
-            "all data: " +
-                backups.status().message();
-  return Decision{Action::kWait, why +
-                                     ". To begin empty, start once with --initial-cluster-state "
-                                     "new, or choose another --backup-to"};
-}
-
 Decision DecideEmpty(const Facts& facts) {
   const Flags& flags = facts.flags;
   // A member that was added later keeps `existing` in its config, and is restored with the others.
   const bool is_existing = flags.state == InitialState::kExisting;
-  if (is_existing && !flags.restore.if_empty) return DecideRejoin(facts, Status::Ok());
+  if (is_existing && !flags.has_backup()) return DecideRejoin(facts, Status::Ok());
   if (facts.directory.is_founder && !is_existing) {
     return {Action::kBootstrap, "all members had agreed on a new cluster before this start"};
   }
@@ -97,30 +78,30 @@ Decision DecideEmpty(const Facts& facts) {
     return DecideRejoin(facts, Status::Ok());
   const bool is_auto = flags.state == InitialState::kAuto;
   if (!answers.too_late.ok()) return DecideRejoin(facts, is_auto ? Status::Ok() : answers.too_late);
-  std::string remedy;
+  if (flags.has_backup() && !answers.has_begun && !answers.has_data) {
+    if (std::optional<Decision> change = FindMembersToRestore(facts)) return *change;
+  }
   if (answers.is_other_cluster) {
     // A cluster that came from etcd, a restore or a recovery has another id than the flags give.
     Decision rejoin = DecideRejoin(facts, Status::Ok());
     if (is_auto || rejoin.action == Action::kJoin || rejoin.action == Action::kHeal) return rejoin;
-    remedy =
-        ". If this node has lost its data, start it with --heal, or run raftkvctl member heal " +
-        flags.name + ". If it is new to the cluster, run raftkvctl member add first";
+    return WaitBecause(Wait::kLostData,
+                       "a cluster runs at the other members' addresses. If this node has lost its "
+                       "data, run raftkvctl recover. If it is new to the cluster, run raftkvctl "
+                       "member add first");
   }
   if (!answers.missing.empty()) {
-    if (flags.restore.if_empty && remedy.empty()) {
-      remedy =
-          ". A restore needs them too, because they may have data. If the members have changed, "
-          "give all the same --initial-cluster with the present ones";
-    }
-    return {Action::kWait,
-            "a new cluster starts once all of its members have been up together; waiting for " +
-                Join(answers.missing, "; ") + remedy};
+    const bool has_backup = !BackupsOfCluster(facts).empty();
+    return WaitBecause(
+        has_backup ? Wait::kHasBackup : Wait::kForMembers,
+        (has_backup
+             ? "a restore needs all members, because they may have data; waiting for "
+             : "a new cluster starts once all of its members have been up together; waiting for ") +
+            Join(answers.missing, "; ") +
+            (has_backup ? ". To go on without them, run raftkvctl recover" : ""));
   }
   if (!answers.has_begun) {
     if (std::optional<Decision> restore = DecideRestore(facts)) return *restore;
-  }
-  if (is_auto && !answers.has_begun && !flags.restore.if_empty) {
-    if (std::optional<Decision> wait = WaitIfBackedUp(facts)) return *wait;
   }
   return {Action::kBootstrap, flags.members.size() > 1
                                   ? "the directory is empty, and no other member has older data"
@@ -215,27 +196,49 @@ std::optional<Decision> RefuseOldCluster(const Facts& facts) {
 Status CheckIsNotSuperseded(const DirectoryFacts& directory,
                             const std::optional<backup::NewerBackup>& newer) {
   if (!newer || !newer->has_successor || !newer->has_all_writes ||
-      directory.rollback.kind == datadir::RollbackChoice::Kind::kAccept) {
+      directory.HasChosen(RecoverRequest::KEEP_DATA)) {
     return Status::Ok();
   }
   return {Code::kFailedPrecondition,
           "the cluster was restored or recovered since this member ran, and the backup has its "
           "newer data in " +
-              newer->Describe() +
-              ". Use raftkvctl backup restore. To give that data up, run raftkvctl rollback accept "
-              "on this directory, and recover again"};
+              newer->Describe() + ". Run raftkvctl recover without a directory to see the choices"};
+}
+
+// A standby that has gone silent may be taking over for another operator.
+Status CheckStillRespond(const RecoverRequest& request, std::span<const Peer> peers) {
+  for (const Peer& peer : peers) {
+    if (!peer.standing && std::ranges::contains(request.peer_urls(), peer.url)) {
+      return {Code::kFailedPrecondition,
+              "other members respond than when the plan was shown, so nothing was changed. Make "
+              "sure that nobody else is running a takeover, and run the command again"};
+    }
+  }
+  return Status::Ok();
+}
+
+// Data that can't be used makes way for the backup if an operator says so, and if no other member has any.
+std::optional<Decision> DecideToGiveWay(const Facts& facts) {
+  if (!facts.peers) return Decision{Action::kAskPeers};
+  if (!facts.flags.has_backup() ||
+      std::ranges::any_of(*facts.peers, [](const Peer& peer) { return peer.standing.has_value(); }))
+    return std::nullopt;
+  if (!facts.backups) return Decision{Action::kListBackups};
+  if (BackupsOfCluster(facts).empty()) return std::nullopt;
+  return Decision{Action::kSetAside, "an operator has chosen the backup in place of this data"};
 }
 
 Decision DecideRecovery(const Facts& facts) {
   if (!facts.peers) return {Action::kAskPeers};
   const DirectoryFacts& directory = facts.directory;
-  const bool is_requested = directory.recover_request.has_value();
-  const auto request = directory.recover_request.value_or(datadir::RecoverRequest());
+  const bool is_requested = directory.record.has_go_on_alone();
+  const RecoverRequest& request = directory.record.go_on_alone();
   Status allowed = CheckMayGoOnAlone(directory.standing, *facts.peers, request);
-  if (allowed.ok() && facts.flags.has_backup) {
+  if (allowed.ok()) allowed = CheckStillRespond(request, *facts.peers);
+  if (allowed.ok() && facts.flags.has_backup()) {
     if (!facts.newer_backup) return {Action::kCompareBackup};
     const auto& newer = *facts.newer_backup;
-    if (newer.ok() && !request.ignores_better_survivors)
+    if (newer.ok() && !request.ignores_better_survivors())
       allowed = CheckIsNotSuperseded(directory, *newer);
   }
   if (allowed.ok()) {
@@ -250,7 +253,7 @@ Decision DecideRecovery(const Facts& facts) {
 }  // namespace
 
 std::string_view ActionName(Action action) {
-  constexpr std::array<std::string_view, 19> kNames = {"ask-peers",
+  constexpr std::array<std::string_view, 20> kNames = {"ask-peers",
                                                        "ask-own-address",
                                                        "list-backups",
                                                        "find-backup",
@@ -262,6 +265,7 @@ std::string_view ActionName(Action action) {
                                                        "force",
                                                        "decline-recovery",
                                                        "note-left-out",
+                                                       "assume-members",
                                                        "convert",
                                                        "set-aside",
                                                        "offer",
@@ -290,10 +294,7 @@ Decision Decide(const Facts& facts) {
   if (directory.contents == Contents::kEmpty) {
     Decision decision = DecideEmpty(facts);
     if (decision.action != Action::kRefuse || !directory.is_catching_up()) return decision;
-    return {Action::kWait,
-            "waiting for the other members to set their data aside too. If they go on with it, run "
-            "raftkvctl member heal " +
-                flags.name};
+    return WaitBecause(Wait::kAtWork, "waiting for the other members to set their data aside too");
   }
   const Standing& own = directory.standing;
   if (directory.has_data() && directory.removal != Removal::kRemoved &&
@@ -301,14 +302,19 @@ Decision Decide(const Facts& facts) {
     return RefuseStart(flags.data_dir + " belongs to node '" + own.name + "', not to node '" +
                        flags.name + "'; check --name and --data-dir");
   }
-  if (directory.opens() &&
-      (directory.recover_request || (flags.forces_new_cluster && !directory.was_forced))) {
+  if (directory.opens() && (directory.record.has_go_on_alone() ||
+                            (flags.forces_new_cluster && !directory.record.was_forced()))) {
     return DecideRecovery(facts);
   }
-  if (directory.opens() && directory.is_catching_up() && flags.restore.if_empty &&
-      directory.rollback.history == own.history.id &&
-      own.last_write.index <= directory.rollback.last) {
+  const StartRecord::Replacement& replacement = directory.record.replacement();
+  if (directory.opens() && directory.is_catching_up() && flags.has_backup() &&
+      replacement.history() == own.history.id.value() &&
+      own.last_write.index.value() <= replacement.last()) {
     return {Action::kSetAside, "all members' data is older than the backup, so they restore it"};
+  }
+  if (directory.contents != Contents::kSound && directory.removal == Removal::kNone &&
+      (facts.HasChosen(RecoverRequest::RESTORE) || directory.HasChosen(RecoverRequest::RESTORE))) {
+    if (std::optional<Decision> step = DecideToGiveWay(facts)) return *step;
   }
   if (directory.contents != Contents::kSound || directory.removal != Removal::kNone ||
       directory.may_be_given_up) {

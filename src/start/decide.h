@@ -26,6 +26,7 @@ enum class Action : uint8_t {
   kForce,            // make a cluster of this member alone, with a new history
   kDeclineRecovery,  // answer `raftkvctl recover` with a refusal, and decide again
   kNoteLeftOut,      // another site has taken over without this member
+  kAssumeMembers,    // that a backup or an operator names, in place of those in the flags
   kConvert,          // etcd's files
   kSetAside,         // the data, because the backup is newer
   kOffer,            // tell the other empty members what this one would begin with
@@ -42,7 +43,13 @@ struct Decision {
   Code code = Code::kOk;  // for kRefuse and kDeclineRecovery
   size_t peer = 0;        // for kJoin and kHeal: the peer that speaks for the cluster
   std::optional<wal::RestoreOffer> offer = {};  // for kOffer; none: to begin empty
+  Wait wait = Wait::kForMembers;                // for kWait
+  std::vector<ClusterMember> members = {};      // for kAssumeMembers; without ids
 };
+
+inline Decision WaitBecause(Wait reason, std::string why) {
+  return {.action = Action::kWait, .why = std::move(why), .wait = reason};
+}
 
 // How long a node waits for a majority, unless it has --initial-cluster-state auto.
 inline constexpr int64_t kMajorityPatienceMs = 30'000;

@@ -37,6 +37,8 @@ class Rejoin {
         problem_(std::move(problem)) {
     for (size_t i = 0; i < peers.size(); ++i) {
       const std::optional<Standing>& standing = peers[i].standing;
+      // A new member would not know that its site has started without the other.
+      if (standing && standing->wait == Wait::kOtherSite) continue;
       if (standing && peers[i].has_majority()) clusters_.push_back(Judge(i, *standing));
     }
     std::ranges::stable_sort(clusters_, std::greater(), [](const Candidate& cluster) {
@@ -49,11 +51,12 @@ class Rejoin {
         !clusters_.empty() && clusters_.front().may_replace_data ? &clusters_.front() : nullptr;
     const Place place = best != nullptr ? best->place : Place::kNone;
     if (const Candidate* const rival = place != Place::kNone ? RivalOf(*best) : nullptr) {
-      return {Action::kWait,
-              fmt::format("two clusters list this node: {} holds {}, and {} holds {}. raftkvctl "
-                          "doctor shows how to keep one of them",
-                          best->standing->name, DescribeHistory(best->standing->history),
-                          rival->standing->name, DescribeHistory(rival->standing->history))};
+      return WaitBecause(
+          Wait::kSplit,
+          fmt::format("two clusters list this node: {} holds {}, and {} holds {}. raftkvctl "
+                      "recover shows the choices",
+                      best->standing->name, DescribeHistory(best->standing->history),
+                      rival->standing->name, DescribeHistory(rival->standing->history)));
     }
     if (place == Place::kAwaited) {
       return {Action::kJoin,
@@ -87,10 +90,11 @@ class Rejoin {
 
  private:
   bool was_left_out() const { return directory_.removal == Removal::kLeftOut; }
-  // A takeover is one command, so the members that it leaves out need no --heal.
-  bool heals() const {
-    return flags_.heals || (was_left_out() &&
-                            !directory_.membership.InfoOf(directory_.standing.member).site.empty());
+  // The operator who has recovered the cluster has decided about this member's data already.
+  bool heals() const { return flags_.heals || was_left_out(); }
+  // Such a node has nothing that a tool could examine or salvage while it is stopped.
+  bool has_lost_all() const {
+    return !directory_.has_data() && directory_.removal != Removal::kRemoved;
   }
 
   Candidate Judge(size_t index, const Standing& standing) const {
@@ -210,24 +214,22 @@ class Rejoin {
       const bool may_be_healed =
           directory_.contents == Contents::kEmpty && problem.reason() == Reason::kRemoved;
       if (heals()) return text;
-      if (was_left_out()) return text + "; start it with --heal to join the recovered cluster";
       if (!may_be_healed) return text;
-      return text + ". If it was healed before and has lost its data again, start it with --heal";
+      return text +
+             ". If it was healed before and has lost its data again, run raftkvctl recover, or "
+             "start it with --heal";
     }
     if (peers_.empty()) {
       return "this member's data is damaged or gone: " + text +
-             ". No other member is known, so restore a backup, or run raftkv-dump salvage. If "
-             "there are others, name them in --initial-cluster and start with --heal";
+             ". No other member is known; if there are any, name them in --initial-cluster. "
+             "Otherwise restore a backup" +
+             (flags_.has_backup() ? " with raftkvctl recover " + flags_.data_dir : "") +
+             ", or run raftkv-dump salvage";
     }
-    if (!heals()) {
-      text = "this member's data is damaged or gone: " + text +
-             ". To get the data from the other members, start it with --heal, or run raftkvctl "
-             "member heal " +
-             flags_.name + " and start it as before";
-    }
-    return text +
-           ". If no majority is left, run raftkvctl recover on an intact member, or restore a "
-           "backup";
+    if (heals()) return text + ". If no majority is left, run raftkvctl recover";
+    return "this member's data is damaged or gone: " + text +
+           ". To get the data from the other members, run raftkvctl recover on one of their "
+           "machines, or start this one with --heal";
   }
 
   Decision WithoutCluster(const Status& problem, const Candidate* best) const {
@@ -245,7 +247,16 @@ class Rejoin {
                   "member set"};
     }
     if (best == nullptr && !clusters_.empty() && (heals() || is_auto)) {
-      return {Action::kWait, "waiting for an operator: " + why};
+      return WaitBecause(Wait::kSplit, "waiting for an operator: " + why);
+    }
+    const bool is_former = best != nullptr && best->place == Place::kFormer;
+    const bool was_removed =
+        !facts_.heal_failure.ok() && facts_.heal_failure.code() == Code::kNotFound;
+    if (!was_removed && (has_lost_all() ? is_damage || problem.reason() == Reason::kLeftOut ||
+                                              (problem.reason() == Reason::kRemoved && !is_former &&
+                                               best != nullptr)
+                                        : was_left_out())) {
+      return WaitBecause(Wait::kLostData, why);
     }
     const bool needs_majority =
         clusters_.empty() && !peers_.empty() && (heals() || problem.code() == Code::kUnavailable);

@@ -25,7 +25,8 @@ Rollback StateOf(NodeId id, const Standing& own, const Membership& members,
 }  // namespace
 
 RollbackDecision DecideRollback(const Standing& own, const Membership& members,
-                                const backup::NewerBackup& newer, std::span<const Peer> peers) {
+                                const backup::NewerBackup& newer, std::span<const Peer> peers,
+                                bool restores_unasked) {
   using enum Rollback;
   using Step = RollbackDecision::Action;
   std::map<NodeId, Rollback> states;
@@ -47,21 +48,22 @@ RollbackDecision DecideRollback(const Standing& own, const Membership& members,
     return states.at(id) != kNone && states.at(id) != kEmpty;
   });
   if (!is_proved && (!newer.has_successor || !own.leader.none())) return {Step::kLag};
+  const std::string advice = "Run raftkvctl recover on a member's machine to see the choices.";
   if (has(kConflict)) {
-    return {Step::kWait, fmt::format("The members also have writes that the backup lacks, so "
-                                     "neither is given up automatically. {} {}",
-                                     kHowToAccept, kHowToReject)};
-  }
-  if (missing.empty() && (is_proved || own.rollback == kRejected)) return {Step::kRestore};
-  if (missing.empty()) {
     return {Step::kWait,
-            fmt::format("Other members have no data. Mount their volumes. {}", kHowToReject)};
+            "The members also have writes that the backup lacks, so neither is given up "
+            "automatically. " +
+                advice};
   }
-  return {Step::kWait,
-          fmt::format("The cluster catches up once all members have compared their data with it, "
-                      "and waits for {}. If that can't be started, run 'raftkvctl recover "
-                      "DATA-DIR' on the member with the newest data. {}",
-                      Join(missing, ", "), kHowToAccept)};
+  if (!missing.empty()) {
+    return {Step::kWait, fmt::format("The cluster waits for {}, which may have newer data. {}",
+                                     Join(missing, ", "), advice)};
+  }
+  if (!is_proved && !has(kRejected))
+    return {Step::kWait, "Other members have no data. Mount their volumes. " + advice};
+  const bool is_chosen = has(kRejected) || (has(kSetAside) && !restores_unasked);
+  if (is_chosen || restores_unasked) return {.action = Step::kRestore, .is_chosen = is_chosen};
+  return {Step::kWait, "The backup has every write that the members have, and more. " + advice};
 }
 
 }  // namespace raftkv::start

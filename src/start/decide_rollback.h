@@ -10,12 +10,6 @@
 
 namespace raftkv::start {
 
-// These name the two choices in messages.
-inline constexpr char kHowToAccept[] =
-    "To go on with the members' data, run 'raftkvctl rollback accept DATA-DIR' on one member.";
-inline constexpr char kHowToReject[] =
-    "To take the backup's data, run 'raftkvctl rollback reject DATA-DIR' on one member.";
-
 struct RollbackDecision {
   enum class Action : uint8_t {
     kLag,     // another member may have the entries, so this one leaves the election to it
@@ -25,11 +19,13 @@ struct RollbackDecision {
     kRestore,  // set the data aside, as all others do
   };
   Action action = Action::kLag;
-  std::string why = {};  // for kWait; it says what the operator can do
+  std::string why = {};    // for kWait; it says what the operator can do
+  bool is_chosen = false;  // for kRestore: by an operator
 };
 
-// For a member with --restore-if-empty. `peers` are the responses at the other members' URLs.
+// `peers` are the responses at the other members' URLs. `restores_unasked` is --restore-if-empty.
 RollbackDecision DecideRollback(const Standing& own, const Membership& members,
-                                const backup::NewerBackup& newer, std::span<const Peer> peers);
+                                const backup::NewerBackup& newer, std::span<const Peer> peers,
+                                bool restores_unasked);
 
 }  // namespace raftkv::start

@@ -14,11 +14,15 @@
 #include "common/status.h"
 #include "common/types.h"
 #include "datadir/old_members.h"
-#include "datadir/recover_request.h"
-#include "datadir/rollback_choice.h"
+#include "datadir/start_record.h"
+#include "start/wait.h"
 #include "wal/first_start.h"
 
 namespace raftkv::start {
+
+using raftkvpb::RecoverRequest;
+using raftkvpb::RecoverResponse;
+using raftkvpb::StartRecord;
 
 // Peer URLs, in the form of Url::ToString.
 using Urls = std::vector<std::string>;
@@ -54,7 +58,9 @@ struct Flags {
   bool heals = false;
   bool forces_new_cluster = false;
   RestoreFlags restore = {};
-  bool has_backup = false;
+  std::string backup_place = {};  // as it is shown to people; empty if there is none
+
+  bool has_backup() const { return !backup_place.empty(); }
 };
 
 // Says how a node's data compares with its backup. Nodes send these numbers, so never change them.
@@ -85,16 +91,40 @@ struct Standing {
   int64_t worked_ms = 0;
   bool is_damaged = false;
   raft::LogOutline outline = {};  // empty if the database is broken
-  bool is_contradicted = false;   // as in raft::Core; not told to others
+  bool is_contradicted = false;   // as in raft::Core
   Rollback rollback = Rollback::kNone;
   bool has_acknowledged =
       false;  // an operator knows of the rollback or restore that began the history
-  // The rest is for takeovers (takeover.h). The times are since 1970, and 0 if they are not known.
-  NodeId nominee = {};
+  Membership membership = {};  // empty from 0.5.0
+  Wait wait = Wait::kNone;
+  std::string why = {};        // it waits
+  bool goes_on_alone = false;  // it is about to, and can't respond meanwhile
+  // The times are since 1970, and 0 if they are not known.
   uint64_t run = 0;             // changes with each start of the process
   int64_t applied_ms = 0;       // the time of the last command that it has applied
   int64_t heard_leader_ms = 0;  // when it last knew a leader
   bool tells_level = true;      // false for 0.5.0
+};
+
+// Nodes send these numbers, so add new ones at the end.
+enum class Contents : uint8_t {
+  kUnusable,  // no start can do anything with the directory
+  kEmpty,     // it has never held a member
+  kEtcd,      // etcd's files, which are not converted yet
+  kLost,      // it has held a member, but the database is gone
+  kBroken,    // the database can't be opened
+  kDamaged,   // the database opens, but some of its data can't be read
+  kSound,
+};
+
+// Describes a node whose start has not ended.
+struct Waiting {
+  std::string name;
+  Urls peer_urls;
+  Wait wait = Wait::kAtWork;
+  std::string why = {};
+  Contents contents = Contents::kEmpty;
+  std::optional<Standing> data = {};  // as far as its files still tell
 };
 
 // Holds what was learned at one peer URL.
@@ -108,18 +138,12 @@ struct Peer {
   // Why an answer is missing. kFailedPrecondition means that the node has refused the call.
   Status failure;
   Rollback without_data = Rollback::kNone;  // what a node says in place of a standing
+  std::optional<Waiting> waiting = {};
+  // These two are from its Desk.
+  std::optional<RecoverRequest> request = {};
+  std::optional<RecoverResponse> response = {};
 
   bool has_majority() const { return !members.empty(); }
-};
-
-enum class Contents : uint8_t {
-  kUnusable,  // no start can do anything with the directory
-  kEmpty,     // it has never held a member
-  kEtcd,      // etcd's files, which are not converted yet
-  kLost,      // it has held a member, but the database is gone
-  kBroken,    // the database can't be opened
-  kDamaged,   // the database opens, but some of its data can't be read
-  kSound,
 };
 
 enum class Removal : uint8_t {
@@ -145,16 +169,15 @@ struct DirectoryFacts {
   datadir::OldMembers old_members;  // set only until this version has been a member
   // The running member has seen a reason to leave its history, which the start must check.
   bool may_be_given_up = false;
-  std::optional<datadir::RecoverRequest> recover_request;
-  bool was_forced = false;  // --force-new-cluster has been carried out
-  datadir::RollbackChoice rollback;
+  StartRecord record;
   // For kEmpty: its random id, and whether all founders have already agreed to start with it.
   uint64_t id = 0;
   bool is_founder = false;
   std::optional<PreparedRestore> prepared;
 
   bool opens() const { return contents == Contents::kSound || contents == Contents::kDamaged; }
-  bool is_catching_up() const { return rollback.kind == datadir::RollbackChoice::Kind::kReplace; }
+  bool is_catching_up() const { return record.has_replacement(); }
+  bool HasChosen(RecoverRequest::Kind kind) const { return record.about_backup().kind() == kind; }
   bool has_data() const { return opens() || contents == Contents::kBroken; }
 };
 
@@ -173,13 +196,20 @@ struct Facts {
   DirectoryFacts directory;
   // These two take time to get, so they are missing until a decision asks for them.
   std::optional<std::vector<Peer>> peers;
-  std::optional<StatusOr<std::vector<std::string>>> backups;  // those that may be of this cluster
+  std::optional<StatusOr<std::vector<backup::Series>>> backups;  // the outlines of all series there
+  // An operator's RESTORE or BEGIN_EMPTY, for a node without usable data. It lasts for this run only, so
+  // that it can't answer the question of a later day.
+  std::optional<RecoverRequest> choice;
   // How the last request to be healed has failed. Only kUnavailable may pass.
   Status heal_failure;
   int64_t waited_ms = 0;  // since the directory was inspected
   RestoreFacts restore;
   // For a recovery. It is missing until a decision asks for it.
   std::optional<StatusOr<std::optional<backup::NewerBackup>>> newer_backup;
+
+  bool HasChosen(RecoverRequest::Kind kind) const { return choice && choice->kind() == kind; }
+  // Returns the flags, or the operator's choice in their place.
+  RestoreFlags restore_flags() const;
 };
 
 }  // namespace raftkv::start

@@ -1,16 +1,12 @@
 #include "start/inspect.h"
 
-#include <absl/strings/str_split.h>
-
 #include <algorithm>
-#include <array>
 
 #include "common/errors/reason.h"
 #include "common/log.h"
 #include "common/mutation.h"
 #include "common/stop.h"
 #include "datadir/history_record.h"
-#include "datadir/markers.h"
 #include "start/member_note.h"
 #include "start/rules.h"
 #include "store/engine/iterator.h"
@@ -33,20 +29,18 @@ Status ReadAllRecords(store::Engine* engine, const std::stop_token& stop) {
   return store::FromRocksDb(it->status(), "reading all data");
 }
 
-std::string FirstLine(const std::string& text) { return text.substr(0, text.find('\n')); }
-
 class Inspector {
  public:
-  Inspector(const Flags& flags, const store::EngineOptions& engine, std::stop_token stop)
-      : flags_(flags), engine_(engine), env_(engine.env), stop_(std::move(stop)) {}
+  Inspector(const Flags& flags, const StartRecord& record, const store::EngineOptions& engine,
+            std::stop_token stop)
+      : flags_(flags), record_(record), engine_(engine), env_(engine.env), stop_(std::move(stop)) {}
 
   Inspection Run() && {
-    if (Mutated(Mutation::kBootstrapAgain) && Marker(datadir::kMemberMarker) &&
-        !Marker("db/CURRENT")) {
+    if (Mutated(Mutation::kBootstrapAgain) && record_.has_name() && !Has("db/CURRENT")) {
       (void)store::RemoveTree(datadir::DatabasePath(flags_.data_dir), env_);
       return {};
     }
-    ReadSmallFiles();
+    ReadRecord();
     if (!datadir::PathExists(datadir::DatabasePath(flags_.data_dir), env_)) {
       LookWithoutDatabase();
     } else if (facts_.removal == Removal::kRemoved) {
@@ -65,28 +59,26 @@ class Inspector {
     AddUrls(UrlsOfOthers(facts_.membership, facts_.standing.member, flags_), {},
             &facts_.known_urls);
     facts_.standing.peer_urls = flags_.peer_urls;
-    facts_.standing.is_contradicted = Marker(datadir::kContradictedMarker).has_value();
+    facts_.standing.is_contradicted = record_.is_contradicted();
+    facts_.standing.membership = facts_.membership;
     facts_.standing.is_damaged = facts_.contents != Contents::kSound;
     return {std::move(facts_), std::move(data_)};
   }
 
  private:
-  std::optional<std::string> Marker(const char* name) const {
-    return datadir::ReadMarker(flags_.data_dir, name, env_);
+  bool Has(const char* name) const {
+    return datadir::PathExists(flags_.data_dir + "/" + name, env_);
   }
 
-  void ReadSmallFiles() {
+  void ReadRecord() {
     const std::string& path = flags_.data_dir;
-    note_ = ReadMemberNote(path, env_).value_or(MemberNote());
-    facts_.standing.name = FirstLine(Marker(datadir::kMemberMarker).value_or(""));
-    facts_.recover_request = datadir::ReadRecoverRequest(path, env_);
-    facts_.rollback = datadir::ReadRollbackChoice(path, env_);
-    facts_.was_forced = Marker(datadir::kForcedMarker).has_value();
-    AddUrls(absl::StrSplit(Marker(datadir::kGivenIdMarker).value_or(""), '\n', absl::SkipEmpty()),
-            flags_.peer_urls, &facts_.known_urls);
-    const std::optional<std::string> removal = Marker(datadir::kRemovedMarker);
-    if (!removal) return;
-    if (removal->find(datadir::kLeftOutNote) != std::string::npos) {
+    facts_.record = record_;
+    note_ = DecodeMemberNote(record_.member_note()).value_or(MemberNote());
+    facts_.standing.name = record_.name();
+    AddUrls({record_.known_urls().begin(), record_.known_urls().end()}, flags_.peer_urls,
+            &facts_.known_urls);
+    if (!record_.has_removal()) return;
+    if (record_.removal().contains(datadir::kLeftOutNote)) {
       facts_.removal = Removal::kLeftOut;
       facts_.fault = {Code::kFailedPrecondition,
                       path + " belongs to a member that was removed: " + datadir::kLeftOutNote};
@@ -102,11 +94,7 @@ class Inspector {
 
   void LookWithoutDatabase() {
     // A node that lost its log must not come back empty, with the same vote.
-    const bool has_held_member = std::ranges::any_of(
-        std::array{datadir::kMemberMarker, wal::kFenceFile, datadir::kDamagedMarker},
-        [this](const char* name) {
-          return datadir::PathExists(flags_.data_dir + "/" + name, env_);
-        });
+    const bool has_held_member = record_.has_name() || record_.has_damage() || Has(wal::kFenceFile);
     if (facts_.removal == Removal::kNone && (!has_held_member || facts_.is_catching_up())) return;
     facts_.contents = Contents::kLost;
     if (facts_.removal != Removal::kNone) return;
@@ -131,12 +119,11 @@ class Inspector {
   // Opening does not notice damage in the applied state. That may end a node at every start, while it
   // replays or merges, so a run that ended early is a reason to read everything.
   Status OpenAndCheck() {
-    const std::optional<std::string> noted = Marker(datadir::kDamagedMarker);
-    const bool is_suspect = flags_.heals && (noted || !Marker(datadir::kSoundMarker));
+    const bool is_suspect = flags_.heals && (record_.has_damage() || !record_.is_sound());
     RAFTKV_ASSIGN_OR_RETURN(store::Engine* const engine, Open(/*merges=*/!is_suspect));
     Status damage;
-    if (noted) {
-      damage = {Code::kCorruption, FirstLine(*noted)};
+    if (record_.has_damage()) {
+      damage = {Code::kCorruption, record_.damage()};
     } else if (is_suspect) {
       LogInfo("reading all data, to see whether this member needs healing");
       damage = ReadAllRecords(engine, stop_);
@@ -214,6 +201,7 @@ class Inspector {
   }
 
   const Flags& flags_;
+  const StartRecord& record_;
   const store::EngineOptions& engine_;
   rocksdb::Env* const env_;
   const std::stop_token stop_;
@@ -224,9 +212,9 @@ class Inspector {
 
 }  // namespace
 
-Inspection Inspect(const Flags& flags, const store::EngineOptions& engine,
-                   const std::stop_token& stop) {
-  return Inspector(flags, engine, stop).Run();
+Inspection Inspect(const Flags& flags, const StartRecord& record,
+                   const store::EngineOptions& engine, const std::stop_token& stop) {
+  return Inspector(flags, record, engine, stop).Run();
 }
 
 void AddClientUrls(const Membership& members, std::span<const etcdserverpb::Member> published,

@@ -16,8 +16,8 @@ struct Inspection {
   std::optional<datadir::Directory> data;
 };
 
-Inspection Inspect(const Flags& flags, const store::EngineOptions& engine,
-                   const std::stop_token& stop);
+Inspection Inspect(const Flags& flags, const StartRecord& record,
+                   const store::EngineOptions& engine, const std::stop_token& stop);
 
 // Fills in `client_urls`, from what the members have published. Later attributes outrank earlier ones.
 void AddClientUrls(const Membership& members, std::span<const etcdserverpb::Member> published,

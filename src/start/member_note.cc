@@ -5,12 +5,12 @@
 #include "common/coding.h"
 #include "common/sealed_record.h"
 #include "datadir/force_new_cluster.h"
-#include "store/files/engine_files.h"
 #include "store/records/command.h"
 
 namespace raftkv::start {
 namespace {
 
+constexpr char kMemberNoteKey[] = "history";
 constexpr uint8_t kMemberNoteVersion = 1;
 // If so many entries at the log's end have no write, the next older one is assumed to be one.
 constexpr int kEntriesSearchedMax = 1000;
@@ -40,9 +40,8 @@ int64_t TimeOfEntry(const datadir::Recovered& recovered, Index index, uint64_t s
 
 }  // namespace
 
-std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::Env* env) {
-  const std::string bytes = datadir::ReadMarker(data_dir, kMemberNoteFile, env).value_or("");
-  std::string_view body = OpenSealed(kMemberNoteFile, bytes).value_or("");
+std::optional<MemberNote> DecodeMemberNote(const std::string& bytes) {
+  std::string_view body = OpenSealed(kMemberNoteKey, bytes).value_or("");
   std::string_view encoded;
   uint8_t version = 0, may_be_given_up = 0;
   uint64_t member = 0, worked_ms = 0, began_ms = 0, index = 0, term = 0, unused = 0;
@@ -70,7 +69,7 @@ std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::E
                     ahead_of_stamps_ms};
 }
 
-Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rocksdb::Env* env) {
+std::string EncodeMemberNote(const MemberNote& note) {
   std::string bytes(1, static_cast<char>(kMemberNoteVersion));
   AppendLengthPrefixed(&bytes, EncodeClusterHistory(note.history));
   AppendVarint(&bytes, note.member.value());
@@ -83,8 +82,8 @@ Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rock
   if (note.clock_ahead_ms) AppendVarint(&bytes, static_cast<uint64_t>(*note.clock_ahead_ms));
   if (note.clock_ahead_ms && note.ahead_of_stamps_ms)
     AppendVarint(&bytes, static_cast<uint64_t>(*note.ahead_of_stamps_ms));
-  Seal(kMemberNoteFile, &bytes);
-  return store::ReplaceFile(data_dir + "/" + kMemberNoteFile, bytes, env);
+  Seal(kMemberNoteKey, &bytes);
+  return bytes;
 }
 
 int64_t MayHaveWorkedUntil(const MemberNote& note) {
@@ -119,6 +118,28 @@ void FindLastWrite(const datadir::Recovered& recovered, Index first, LogPosition
   const bool is_of_last_run = !datadir::IsAtLeastAsGood(note.run_began_at, position);
   standing->worked_ms =
       std::max({standing->worked_ms, written_ms, is_of_last_run ? note.run_began_ms : 0});
+}
+
+StatusOr<raftkvpb::LostWrites> CountWritesAfter(const datadir::Recovered& recovered,
+                                                Index shared_to) {
+  constexpr uint64_t kReadBytes = 1 << 20;
+  const wal::RecoveredLog& log = recovered.log;
+  raftkvpb::LostWrites lost;
+  lost.set_is_log_cut(shared_to + 1 < log.first);
+  lost.set_from_index(log.first.value());
+  for (Index next = std::max(shared_to + 1, log.first); next <= log.last;) {
+    std::vector<Entry> entries;
+    RAFTKV_RETURN_IF_ERROR(recovered.log_store->Read(next, log.last, kReadBytes, &entries));
+    next = next + entries.size();
+    for (const Entry& entry : entries) {
+      if (entry.kind != EntryKind::kCommand) continue;
+      const StatusOr<store::Command> command = store::DecodeCommand(entry.bytes());
+      if (command.ok() && !IsClientWrite(command->type)) continue;
+      if (lost.count() == 0) lost.set_from_index(entry.index.value());
+      lost.set_count(lost.count() + 1);
+    }
+  }
+  return lost;
 }
 
 }  // namespace raftkv::start

@@ -10,7 +10,6 @@
 
 namespace raftkv::start {
 
-inline constexpr char kMemberNoteFile[] = "history";
 // A running member renews `worked_ms` this often while another member lags.
 inline constexpr int64_t kWorkNoteIntervalMs = 5000;
 
@@ -30,9 +29,9 @@ struct MemberNote {
   std::optional<int64_t> ahead_of_stamps_ms;
 };
 
-// Returns nothing if the file is missing or damaged.
-std::optional<MemberNote> ReadMemberNote(const std::string& data_dir, rocksdb::Env* env);
-Status WriteMemberNote(const std::string& data_dir, const MemberNote& note, rocksdb::Env* env);
+// Returns nothing if the bytes are damaged.
+std::optional<MemberNote> DecodeMemberNote(const std::string& bytes);
+std::string EncodeMemberNote(const MemberNote& note);
 
 // Returns until when a member may have taken writes, if its log can't be read.
 int64_t MayHaveWorkedUntil(const MemberNote& note);
@@ -40,5 +39,9 @@ int64_t MayHaveWorkedUntil(const MemberNote& note);
 // Raises `last_write` and `worked_ms` to what `note` and the log up to `last` show.
 void FindLastWrite(const datadir::Recovered& recovered, Index first, LogPosition last,
                    const MemberNote& note, Standing* standing);
+
+// Counts the writes of clients in the log after `shared_to`.
+StatusOr<raftkvpb::LostWrites> CountWritesAfter(const datadir::Recovered& recovered,
+                                                Index shared_to);
 
 }  // namespace raftkv::start

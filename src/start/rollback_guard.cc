@@ -1,22 +1,19 @@
 #include "start/rollback_guard.h"
 #include <fmt/core.h>
 #include <algorithm>
-#include <sstream>
 #include <utility>
+#include "backup/histories.h"
 #include "backup/rebuild.h"
 #include "common/events/events.h"
 #include "common/formats/moment.h"
 #include "common/identity.h"
 #include "common/log.h"
 #include "common/text.h"
-#include "datadir/markers.h"
 #include "start/decide_rollback.h"
 #include "start/rules.h"
 
 namespace raftkv::start {
 namespace {
-
-using Choice = datadir::RollbackChoice::Kind;
 
 constexpr int64_t kQuestionPauseMs = 300;
 constexpr int64_t kAcknowledgementPollMs = 2000;
@@ -40,50 +37,26 @@ Membership WithLaterMembers(Membership members, const backup::Label& newer) {
 
 // Finds what would make the restore wait, while the members still have their data and answer `doctor`.
 Status CheckCanRestore(backup::Place* place, const backup::LostBackup& found,
-                       const std::string& newest, const Flags& flags) {
+                       const std::string& newest) {
   RAFTKV_ASSIGN_OR_RETURN(std::vector<backup::Series> catalog, backup::ReadCatalog(place));
   std::erase_if(catalog,
                 [&](const backup::Series& each) { return !found.series.contains(each.name); });
   const Status whole = backup::CheckNewestIsWhole(place, catalog);
   if (whole.code() == Code::kInvalidArgument || !found.series.contains(newest)) {
-    return InvalidArgument(
-        "another series could be meant. To take this one, restart all members with "
-        "--restore-history " +
-        newest);
+    return InvalidArgument("another series could be meant");
   }
-  RAFTKV_RETURN_IF_ERROR(whole);
-  std::set<std::string> unlisted = found.peer_urls;
-  for (const ClusterMember& member : flags.members) {
-    for (const std::string& url : member.peer_urls) unlisted.erase(url);
-  }
-  // With --discovery-srv, only a node without data looks its members up.
-  if (unlisted.empty() || flags.members.empty() || !flags.restore.history.empty())
-    return Status::Ok();
-  return InvalidArgument(
-      fmt::format("it also had members at {}. Add them to --initial-cluster on all members or, if "
-                  "they are gone, add --restore-history {}",
-                  Join(Urls(unlisted.begin(), unlisted.end()), ", "), newest));
+  return whole;
 }
 
 }  // namespace
 
-RollbackGuard::RollbackGuard(const Started& started, RunningMember* member, Surroundings* world,
-                             rocksdb::Env* env)
+RollbackGuard::RollbackGuard(const Started& started, RunningMember* member, Surroundings* world)
     : started_(started),
       flags_(started.flags),
       member_(member),
       world_(world),
-      env_(env),
-      is_checked_(!flags_.has_backup) {
-  const auto read = [this](const char* marker) {
-    return std::istringstream(datadir::ReadMarker(flags_.data_dir, marker, env_).value_or(""));
-  };
-  uint64_t restored = 0, acknowledged = 0;
-  read(datadir::kRestoredMarker) >> restored >> restored_ms_ >> has_replaced_data_;
-  read(datadir::kAcknowledgedMarker) >> acknowledged;
-  restored_history_ = HistoryId(restored);
-  acknowledged_ = HistoryId(acknowledged);
-}
+      is_checked_(!flags_.has_backup()),
+      acknowledged_(HistoryId(started.record->Get().acknowledged())) {}
 
 // --- The comparison -------------------------------------------------------------------------------
 
@@ -111,37 +84,22 @@ StatusOr<Clearance> RollbackGuard::Check(backup::Place* place, const backup::Sit
       return each.id() == log.history.id && each.label.lost_ms != 0;
     });
   }
-  const std::optional<backup::NewerBackup> newer = backup::FindNewerBackup(log, series);
+  std::optional<backup::NewerBackup> newer = backup::FindNewerBackup(log, series);
+  if (!newer && !is_checked_) newer = FindEarlierCluster(log);
   if (!newer || is_raised_) return Pass(view, is_checked_ || !IsBackupMissing(log));
   if (follows)
     return newer->has_forked ? Clearance{.rolled_back_from = newer->revision} : Clearance();
 
-  const Choice choice = datadir::ReadRollbackChoice(flags_.data_dir, env_).kind;
-  const bool may_restore = flags_.restore.if_empty && newer->is_owned && !is_checked_;
-  if (may_restore && choice != Choice::kAccept) {
-    state_ = choice == Choice::kReject ? Rollback::kRejected
-             : newer->has_all_writes   ? Rollback::kBehind
-                                       : Rollback::kConflict;
+  const RecoverRequest::Kind chosen = choice();
+  // A clone does not own the series of its original, and goes on as a history of its own.
+  if (newer->is_owned && !is_checked_ && chosen != RecoverRequest::KEEP_DATA) {
+    state_ = chosen == RecoverRequest::RESTORE ? Rollback::kRejected
+             : newer->has_all_writes           ? Rollback::kBehind
+                                               : Rollback::kConflict;
     CatchUpOrWait(place, view, *newer);
     return Clearance();
   }
-  // A site that has lost its place must not serve again just because the other one is out of reach.
-  const bool has_other_leader = !view.leader.none() && leads_in.none();
-  if (newer->has_successor && choice != Choice::kAccept && !has_other_leader &&
-      !view.membership.InfoOf(started_.standing.member).site.empty()) {
-    needed_ = Index(UINT64_MAX);
-    SetHold(raft::Hold::kRefuse,
-            {.fact = "the backup shows that the cluster has gone on without this member, in the "
-                     "series " +
-                     newer->series.front().name + ", so this member serves nothing",
-             .advice = "It joins the other site when it can reach it. If that site is lost too, "
-                       "restore the backup. " +
-                       std::string(kHowToAccept),
-             .is_rollback = true,
-             .is_problem = true});
-    return Clearance();
-  }
-  state_ = choice == Choice::kAccept ? Rollback::kAccepted : Rollback::kNone;
+  state_ = chosen == RecoverRequest::KEEP_DATA ? Rollback::kAccepted : Rollback::kNone;
   SetHold(raft::Hold::kClients);
   if (leads_in.none()) return Clearance();
   if (!std::exchange(has_logged_rollback_, true)) {
@@ -186,6 +144,24 @@ backup::OwnLog RollbackGuard::ReadOwnLog(const MemberView& view, const backup::S
           applied.revision};
 }
 
+// The members may have begun empty only because their backup did not respond then.
+std::optional<backup::NewerBackup> RollbackGuard::FindEarlierCluster(
+    const backup::OwnLog& log) const {
+  const HistoryId unchecked(started_.record->Get().unchecked());
+  if (unchecked.none() || unchecked != log.history.id || !series_.ok()) return std::nullopt;
+  std::vector<backup::Series> earlier = backup::FindBackupsOf(
+      *series_, log.history.cluster, Urls(log.site.peer_urls.begin(), log.site.peer_urls.end()));
+  std::erase_if(earlier, [&log](const backup::Series& series) {
+    return series.id() == log.history.id || !series.HasOrHadCopy();
+  });
+  if (earlier.empty()) return std::nullopt;
+  const int64_t revision = StandingOf(earlier.front()).revision;
+  return backup::NewerBackup{.series = std::move(earlier),
+                             .revision = revision,
+                             .has_successor = true,
+                             .has_all_writes = log.last_write.none()};
+}
+
 // The backup's disk may be mounted late. The leader then begins a new series, and notes the loss there.
 bool RollbackGuard::IsBackupMissing(const backup::OwnLog& log) const {
   return !log.site.series.empty() && world_->SteadyMs() - started_ms_ < kMissingBackupPatienceMs &&
@@ -206,6 +182,7 @@ Clearance RollbackGuard::Pass(const MemberView& view, bool is_final) {
   // The first mark of the new history must say so already.
   if (was_accepted) acknowledged_ = view.history.id;
   is_checked_ = true;
+  (void)started_.record->Update([](StartRecord* record) { record->clear_unchecked(); });
   passed_in_ = view.leads_in;
   clearance.compared = *series_;
   return clearance;
@@ -231,24 +208,28 @@ void RollbackGuard::CatchUpOrWait(backup::Place* place, const MemberView& view,
   MemberView all = view;
   if (flags_.restore.history.empty())
     all.membership = WithLaterMembers(view.membership, newer.series.front().label);
-  const RollbackDecision decision = DecideRollback(own, all.membership, newer, AskMembers(all));
+  const RollbackDecision decision =
+      DecideRollback(own, all.membership, newer, AskMembers(all), flags_.restore.if_empty);
   next_question_ms_ = world_->SteadyMs() + kQuestionPauseMs;
 
   Notice notice{.fact = "rollback: the members' data is older than the backup's series " +
                         newer.series.front().name + ", so this member serves nothing",
                 .advice = decision.why,
                 .is_rollback = true,
-                .is_problem = true};
+                .is_problem = true,
+                .waits = true};
   using enum RollbackDecision::Action;
-  if (decision.action == kAccept) return Choose({Choice::kAccept});
-  if (decision.action == kReject) return Choose({Choice::kReject});
+  if (decision.action == kAccept) return Choose(RecoverRequest::KEEP_DATA);
+  if (decision.action == kReject) return Choose(RecoverRequest::RESTORE);
   if (decision.action == kLag) return SetHold(raft::Hold::kCampaign);
   if (decision.action == kRestore) {
     if (world_->SteadyMs() < watched_until_ms_) return;
-    const Status possible = RestoreIfQuiet(place, view, newer.series.front().name);
-    notice.advice = possible.ok() ? "The cluster is about to catch up from the backup."
-                                  : fmt::format("It can't be restored: {}. {}", possible.message(),
-                                                kHowToAccept);
+    const Status possible = RestoreIfQuiet(place, view, newer, decision.is_chosen);
+    notice.ends_by_itself = possible.ok();
+    notice.advice = possible.ok()
+                        ? "The cluster is about to catch up from the backup."
+                        : "It can't be restored: " + possible.message() +
+                              ". Run raftkvctl recover on a member's machine to see the choices.";
   }
   SetHold(raft::Hold::kRefuse, notice);
 }
@@ -256,17 +237,27 @@ void RollbackGuard::CatchUpOrWait(backup::Place* place, const MemberView& view,
 // Looks twice. No member writes to the backup now, so if it changes, it is being copied, or this
 // cluster is a clone with the addresses of its original.
 Status RollbackGuard::RestoreIfQuiet(backup::Place* place, const MemberView& view,
-                                     const std::string& newest) {
+                                     const backup::NewerBackup& newer, bool is_chosen) {
+  const std::string& newest = newer.series.front().name;
   if (flags_.restore.to != PastPoint())
     return InvalidArgument("remove --restore-to from the flags");
   backup::LostCluster lost{flags_.cluster, backup::PeerUrlsOf(view.membership),
                            flags_.restore.history, flags_.restore.to};
   lost.peer_urls.insert(flags_.peer_urls.begin(), flags_.peer_urls.end());
-  const StatusOr<backup::LostBackup> found = backup::FindLostBackup(place, lost);
+  const auto find = [&]() -> StatusOr<backup::LostBackup> {
+    RAFTKV_ASSIGN_OR_RETURN(backup::LostBackup found, backup::FindLostBackup(place, lost));
+    RAFTKV_RETURN_IF_ERROR(CheckCanRestore(place, found, newest));
+    return found;
+  };
+  StatusOr<backup::LostBackup> found = find();
+  // An operator has seen which series is meant.
+  if (!found.ok() && is_chosen && lost.history.empty()) {
+    lost.history = newest;
+    found = find();
+  }
   watched_until_ms_ =
       world_->SteadyMs() + std::min(flags_.restore.backup_lag_ms / 2, kBackupWatchMaxMs);
   RAFTKV_RETURN_IF_ERROR(found.status());
-  RAFTKV_RETURN_IF_ERROR(CheckCanRestore(place, *found, newest, flags_));
   // An idle writer is silent for that long.
   const int64_t silence_ms = found->pause_ms + flags_.restore.backup_lag_ms;
   const int64_t age_ms = std::max<int64_t>(world_->WallMs() - found->written_ms, 0);
@@ -277,8 +268,17 @@ Status RollbackGuard::RestoreIfQuiet(backup::Place* place, const MemberView& vie
   if (before != found->version)
     return {Code::kUnavailable,
             "it is still being written. If this cluster is a clone, give it its own --backup-to"};
-  RAFTKV_RETURN_IF_ERROR(datadir::WriteRollbackChoice(
-      flags_.data_dir, {Choice::kReplace, view.history.id, view.last.index}, env_));
+  const Standing own{
+      .history = view.history, .last = view.last, .outline = {view.lineage, view.commit}};
+  const Index shared_to =
+      newer.has_all_writes ? view.last.index : SharedTo(own, StandingOf(newer.series.front()));
+  RAFTKV_RETURN_IF_ERROR(started_.record->Update([&](StartRecord* record) {
+    StartRecord::Replacement& replacement = *record->mutable_replacement();
+    replacement.set_history(view.history.id.value());
+    replacement.set_last(view.last.index.value());
+    if (lost.history != flags_.restore.history) replacement.set_series(lost.history);
+    replacement.set_shared_to(shared_to.value());
+  }));
   must_restart_ = true;
   return Status::Ok();
 }
@@ -286,15 +286,21 @@ Status RollbackGuard::RestoreIfQuiet(backup::Place* place, const MemberView& vie
 void RollbackGuard::SetHold(raft::Hold hold, const Notice& waiting) {
   // The member may have ended a hold by itself, so that is set again each time.
   if (std::exchange(hold_, hold) == raft::Hold::kNone && hold == raft::Hold::kNone) return;
-  member_->SetHold(hold, needed_);
   if (hold == raft::Hold::kNone) state_ = Rollback::kNone;
   const std::lock_guard lock(mutex_);
+  has_set_hold_ = true;
+  member_->SetHold(hold, needed_);
   if (std::exchange(waiting_, waiting).advice != waiting.advice && !waiting.fact.empty())
     LogEvent(EventKind::kRepair, LogLevel::kError, "{}. {}", waiting.fact, waiting.advice);
 }
 
-void RollbackGuard::Choose(const datadir::RollbackChoice& choice) {
-  const Status written = datadir::WriteRollbackChoice(flags_.data_dir, choice, env_);
+RecoverRequest::Kind RollbackGuard::choice() const {
+  return started_.record->Get().about_backup().kind();
+}
+
+void RollbackGuard::Choose(RecoverRequest::Kind choice) {
+  const Status written = started_.record->Update(
+      [choice](StartRecord* record) { record->mutable_about_backup()->set_kind(choice); });
   if (!written.ok()) LogError("{}", written.message());
 }
 
@@ -302,6 +308,11 @@ void RollbackGuard::Choose(const datadir::RollbackChoice& choice) {
 
 std::optional<std::string> RollbackGuard::Watch() {
   if (must_restart_) return "the cluster catches up from its backup";
+  // A start must not wait twice for storage that does not respond.
+  if (!std::exchange(has_begun_, true) && started_.has_waited_for_backup) {
+    const std::lock_guard lock(mutex_);
+    if (!has_set_hold_) member_->SetHold(raft::Hold::kNone, Index());
+  }
   if (!is_checked_) return std::nullopt;
   const MemberView view = member_->View();
   const HistoryId id = view.history.id;
@@ -309,42 +320,46 @@ std::optional<std::string> RollbackGuard::Watch() {
   if (notice && std::exchange(announced_, id) != id)
     LogEvent(EventKind::kRepair, LogLevel::kWarning, "{}", notice->fact);
 
-  const Choice choice = datadir::ReadRollbackChoice(flags_.data_dir, env_).kind;
-  bool is_acknowledged = choice == Choice::kAccept;
+  const RecoverRequest::Kind chosen = choice();
+  bool is_acknowledged = chosen == RecoverRequest::KEEP_DATA;
   if (notice && !is_acknowledged && !view.leader.none() && world_->SteadyMs() >= next_poll_ms_) {
     is_acknowledged = std::ranges::any_of(AskMembers(view), [id](const Peer& peer) {
       return peer.standing && peer.standing->history.id == id && peer.standing->has_acknowledged;
     });
     next_poll_ms_ = world_->SteadyMs() + kAcknowledgementPollMs;
   }
-  if (choice == Choice::kAccept) {
+  if (chosen == RecoverRequest::KEEP_DATA) {
     const bool has_effect = notice || acknowledged_.load() == id;
     LogEvent(EventKind::kRepair, LogLevel::kWarning, "{}",
              has_effect ? "an operator has accepted " + DescribeHistory(view.history)
                         : "raftkvctl rollback accept has no effect: the cluster's data is not "
                           "known to be older than a backup");
   }
-  if (is_acknowledged) {
-    acknowledged_ = id;
-    const Status written = datadir::WriteMarker(flags_.data_dir, datadir::kAcknowledgedMarker,
-                                                fmt::format("{}\n", id.value()), env_);
-    if (!written.ok()) LogError("{}", written.message());
-  }
-  // A choice counts once. Otherwise it would be in the next copy of this directory.
-  if (choice == Choice::kAccept || choice == Choice::kReject) Choose({});
+  if (is_acknowledged) acknowledged_ = id;
+  if (!is_acknowledged && chosen == RecoverRequest::SURVEY) return std::nullopt;
+  const Status written = started_.record->Update([&](StartRecord* record) {
+    if (is_acknowledged) record->set_acknowledged(id.value());
+    // A choice counts once. Otherwise it would be in the next copy of this directory.
+    record->clear_about_backup();
+  });
+  if (!written.ok()) LogError("{}", written.message());
   return std::nullopt;
 }
 
 void RollbackGuard::AddTo(Standing* own) const {
   own->rollback = state_;
   own->has_acknowledged = acknowledged_.load() == own->history.id;
+  const std::lock_guard lock(mutex_);
+  if (waiting_.fact.empty()) return;
+  own->wait = waiting_.ends_by_itself ? Wait::kAtWork : Wait::kOldData;
+  own->why = waiting_.advice;
 }
 
 std::optional<Notice> RollbackGuard::NoticeOfOrigin(const ClusterHistory& history) const {
   if (history.ancestors.empty() || history.id == acknowledged_.load()) return std::nullopt;
   const HistoryBranch& parent = history.ancestors.front();
   const std::string how_to_end =
-      " To end this notice, run 'raftkvctl rollback accept DATA-DIR' on one member.";
+      " To end this notice, run 'raftkvctl rollback accept' on a member's machine.";
   if (parent.is_rollback) {
     return Notice{
         .fact =
@@ -357,17 +372,18 @@ std::optional<Notice> RollbackGuard::NoticeOfOrigin(const ClusterHistory& histor
         .is_rollback = true,
         .is_problem = true};
   }
-  if (history.id != restored_history_ || world_->WallMs() - restored_ms_ > kNoticeLifeMs)
+  if (history.id.value() != restore_.history() ||
+      world_->WallMs() - restore_.time_ms() > kNoticeLifeMs)
     return std::nullopt;
   return Notice{
       .fact = fmt::format(
           "automatic restore: at {} the cluster restored revision {} from its backup, {}",
-          FormatMoment(restored_ms_), parent.revision,
-          has_replaced_data_
+          FormatMoment(restore_.time_ms()), parent.revision,
+          restore_.has_replaced_data()
               ? "after a rollback of its data directories, which are kept in set-aside.TIME"
               : "because all its data directories were empty"),
       .advice = "Later writes may be missing. Find out what happened to the volumes." + how_to_end,
-      .is_rollback = has_replaced_data_,
+      .is_rollback = restore_.has_replaced_data(),
       .is_restore = true};
 }
 
@@ -380,11 +396,10 @@ std::vector<Notice> RollbackGuard::Notices() const {
     notices.push_back(
         {.fact = "rollback: a leader lacks entries that this member has committed, so this member "
                  "serves nothing",
-         .advice = "To keep this member's data, run 'raftkvctl recover DATA-DIR' on it, and heal "
-                   "the others. To give it up, run 'raftkvctl member heal " +
-                   flags_.name + "' at the others.",
+         .advice = "Run raftkvctl recover on its machine to choose which data to keep.",
          .is_rollback = true,
-         .is_problem = true});
+         .is_problem = true,
+         .waits = true});
   }
   const std::lock_guard lock(mutex_);
   if (!waiting_.fact.empty()) notices.push_back(waiting_);

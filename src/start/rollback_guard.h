@@ -32,13 +32,14 @@ struct Notice {
   bool is_rollback = false;
   bool is_restore = false;
   bool is_problem = false;
+  bool waits = false;  // the member serves no keys
+  bool ends_by_itself = false;
 };
 
 class RollbackGuard {
  public:
   // The arguments must outlive this object.
-  RollbackGuard(const Started& started, RunningMember* member, Surroundings* world,
-                rocksdb::Env* env);
+  RollbackGuard(const Started& started, RunningMember* member, Surroundings* world);
 
   // The backup's thread calls these two, the first several times a second. It may wait for the backup
   // and for other members, and fails if the backup can't be read.
@@ -54,6 +55,7 @@ class RollbackGuard {
   // Reports that the leader has compared the cluster's data with the backup.
   void OnCheckedByLeader() { is_checked_ = true; }
   bool is_checked() const { return is_checked_; }
+  datadir::StartRecordFile* record() const { return started_.record.get(); }
   HistoryId acknowledged() const { return acknowledged_; }
   void AddTo(Standing* own) const;
   std::vector<Notice> Notices() const;
@@ -61,13 +63,16 @@ class RollbackGuard {
  private:
   Status LookIfDue(backup::Place* place, Term leads_in);
   backup::OwnLog ReadOwnLog(const MemberView& view, const backup::Site& site) const;
+  std::optional<backup::NewerBackup> FindEarlierCluster(const backup::OwnLog& log) const;
   bool IsBackupMissing(const backup::OwnLog& log) const;
   Clearance Pass(const MemberView& view, bool is_final);
   void CatchUpOrWait(backup::Place* place, const MemberView& view,
                      const backup::NewerBackup& newer);
-  Status RestoreIfQuiet(backup::Place* place, const MemberView& view, const std::string& newest);
+  Status RestoreIfQuiet(backup::Place* place, const MemberView& view,
+                        const backup::NewerBackup& newer, bool is_chosen);
   void SetHold(raft::Hold hold, const Notice& waiting = {});
-  void Choose(const datadir::RollbackChoice& choice);
+  RecoverRequest::Kind choice() const;  // SURVEY if there is none
+  void Choose(RecoverRequest::Kind choice);
   std::optional<Notice> NoticeOfOrigin(const ClusterHistory& history) const;
   std::vector<Peer> AskMembers(const MemberView& view);
 
@@ -75,12 +80,8 @@ class RollbackGuard {
   const Flags& flags_;
   RunningMember* const member_;
   Surroundings* const world_;
-  rocksdb::Env* const env_;
   const int64_t started_ms_ = world_->SteadyMs();
-  // These three come from datadir::kRestoredMarker.
-  HistoryId restored_history_;
-  int64_t restored_ms_ = 0;
-  bool has_replaced_data_ = false;
+  const StartRecord::Restore restore_ = started_.record->Get().restore();
 
   // Used by the backup's thread alone.
   StatusOr<std::vector<backup::Series>> series_ = std::vector<backup::Series>();
@@ -97,6 +98,7 @@ class RollbackGuard {
   bool has_logged_rollback_ = false;
 
   // Used by Watch alone.
+  bool has_begun_ = false;
   HistoryId announced_;
   int64_t next_poll_ms_ = 0;
 
@@ -105,6 +107,7 @@ class RollbackGuard {
   std::atomic<Rollback> state_{Rollback::kNone};
   std::atomic<HistoryId> acknowledged_;
   mutable std::mutex mutex_;
+  bool has_set_hold_ = false;
   Notice waiting_;
 };
 

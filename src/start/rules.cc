@@ -3,12 +3,14 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <ranges>
 
 #include "common/errors/reason.h"
 #include "common/identity.h"
 #include "common/mutation.h"
 #include "common/text.h"
 #include "datadir/force_new_cluster.h"
+#include "store/snapshot/restore.h"
 
 namespace raftkv::start {
 namespace {
@@ -20,7 +22,31 @@ std::optional<HistoryBranch> FindRecoveryByOperator(const ClusterHistory& later,
   return branch && branch->is_rollback ? std::nullopt : branch;
 }
 
+const HistoryBranch* BranchOff(const ClusterHistory& history, HistoryId ancestor) {
+  const auto branch = std::ranges::find(history.ancestors, ancestor, &HistoryBranch::id);
+  return ancestor.none() || branch == history.ancestors.end() ? nullptr : &*branch;
+}
+
+// Returns the last entry up to `end` that two logs with a common beginning share.
+Index LastAlike(const Standing& a, const Standing& b, Index end) {
+  const auto indexes = std::views::iota(uint64_t{1}, end.value() + 1);
+  const auto first_other = std::ranges::partition_point(indexes, [&](uint64_t index) {
+    return !raft::DifferAt(a.outline.lineage, b.outline.lineage, Index(index));
+  });
+  return Index(static_cast<uint64_t>(first_other - indexes.begin()));
+}
+
 }  // namespace
+
+RestoreFlags Facts::restore_flags() const {
+  RestoreFlags wished = flags.restore;
+  if (!choice) return wished;
+  wished.if_empty = choice->kind() == RecoverRequest::RESTORE;
+  if (!choice->history().empty()) wished.history = choice->history();
+  if (choice->has_to_ms()) wished.to = {.time_ms = choice->to_ms()};
+  if (choice->has_to_revision()) wished.to = {.revision = choice->to_revision()};
+  return wished;
+}
 
 const ClusterMember* FindMember(const Peer& cluster, const Urls& urls, bool removed) {
   const auto found = std::ranges::find_if(cluster.members, [&](const ClusterMember& member) {
@@ -36,6 +62,13 @@ void AddUrls(const Urls& more, const Urls& own, Urls* urls) {
 }
 
 bool ShareUrl(const Urls& a, const Urls& b) { return std::ranges::find_first_of(a, b) != a.end(); }
+
+NodeId ListedAt(const Membership& members, const std::string& url) {
+  for (const auto& [id, info] : members.info) {
+    if (members.Contains(id) && std::ranges::contains(info.peer_urls, url)) return id;
+  }
+  return {};
+}
 
 Urls UrlsOfOthers(const Membership& members, NodeId self, const Flags& flags) {
   Urls urls;
@@ -96,6 +129,37 @@ bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Sta
   return has_more && worked_ms >= recovered_ms;
 }
 
+Index SharedTo(const Standing& given_up, const Standing& kept) {
+  const ClusterHistory& lost = given_up.history;
+  if (!lost.id.none() && lost.id == kept.history.id)
+    return LastAlike(given_up, kept, std::min(given_up.last.index, kept.last.index));
+  if (const auto recovery = FindRecovery(kept.history, lost))
+    return LastAlike(given_up, kept, std::min(given_up.last.index, recovery->position.index));
+  if (const auto recovery = FindRecovery(lost, kept.history))
+    return LastAlike(given_up, kept, std::min(kept.last.index, recovery->position.index));
+  // A restore has begun a new log since, so only the terms can be compared.
+  if (const HistoryBranch* const branch = BranchOff(kept.history, lost.id)) {
+    const auto period = given_up.outline.lineage.At(branch->position.index);
+    return !period || period->term == branch->position.term ? branch->position.index : Index();
+  }
+  if (lost.ancestors.empty() || lost.ancestors.front().is_recovery) return {};
+  const HistoryBranch& source = lost.ancestors.front();
+  const HistoryBranch* const sibling = BranchOff(kept.history, source.id);
+  const bool has_source =
+      sibling != nullptr ? sibling->position.index >= source.position.index
+                         : kept.history.id == source.id && kept.last.index >= source.position.index;
+  return has_source ? store::kRestoredPosition.index : Index();
+}
+
+Standing StandingOf(const backup::Series& series) {
+  const Index end = std::max(series.committed(), series.end());
+  return {.history = series.label.history,
+          .last = {end, series.label.lineage.last().term},
+          .revision = series.latest ? series.latest->revision : 0,
+          .outline = {series.label.lineage, end},
+          .applied_ms = series.LastTimeMs()};
+}
+
 NodeId IdThatGivesUp(const ClusterHistory& history, uint64_t random) {
   constexpr uint64_t kLowHalf = 0xffffffff;
   const uint64_t high_half = random & ~kLowHalf;
@@ -125,7 +189,7 @@ bool WasRestoredOtherwise(const Peer& cluster, const Standing& own) {
 }
 
 Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
-                         const datadir::RecoverRequest& request) {
+                         const RecoverRequest& request) {
   const Peer* best = nullptr;
   Standing best_standing = own;
   for (const Peer& peer : peers) {
@@ -135,9 +199,8 @@ Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
     const bool is_ours = !HoldsOtherHistory(own, *peer.standing);
     // A cluster with an unrelated history does not have this member's data, however well it works.
     if (peer.has_majority() && (is_ours || FindRecoveryWithout(own, *peer.standing))) {
-      const char* advice =
-          "Start this member as usual, or with --heal if the cluster was recovered without it";
-      if (request.is_takeover) {
+      const char* advice = "Start this member as usual, and it joins that cluster";
+      if (request.is_takeover()) {
         advice = is_ours ? "To move the votes without losing a write, use raftkvctl site switch"
                          : "It has taken over already, and this member joins it by itself";
       }
@@ -150,7 +213,7 @@ Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
       best_standing = *peer.standing;
     }
   }
-  if (best == nullptr || request.ignores_better_survivors) return Status::Ok();
+  if (best == nullptr || request.ignores_better_survivors()) return Status::Ok();
   return {
       Code::kOutOfRange,
       fmt::format("the survivor {} ({}) has newer writes: its log ends at entry {} of term {}, "
@@ -163,7 +226,7 @@ Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
 std::string DescribeConflict(const Standing& own, const Standing& other) {
   return fmt::format(
       "this node holds {}, but {} ({}) holds {}. Each may have writes that the other lacks, so "
-      "neither is given up automatically. raftkvctl doctor shows the command for each choice",
+      "neither is given up automatically. raftkvctl recover shows the choices",
       DescribeHistory(own.history), other.name, Join(other.peer_urls, ","),
       own.history.id == other.history.id && !own.history.id.none()
           ? "other entries under that id, because one side was rolled back"

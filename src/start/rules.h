@@ -24,6 +24,8 @@ Urls UrlsOfOthers(const Membership& members, NodeId self, const Flags& flags);
 // Appends the URLs that are neither in `urls` nor in `own`.
 void AddUrls(const Urls& more, const Urls& own, Urls* urls);
 bool ShareUrl(const Urls& a, const Urls& b);
+// Returns the present member with this peer URL, or none.
+NodeId ListedAt(const Membership& members, const std::string& url);
 
 bool HoldsOtherHistory(const Standing& own, const Standing& other);
 bool IsSameMember(const Standing& own, const Standing& other);
@@ -40,6 +42,12 @@ std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Stan
 bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Standing& own,
                  std::span<const Peer> peers);
 
+// Returns up to which entry the client writes in the log of `given_up` are certain to be in the data of
+// `kept` too.
+Index SharedTo(const Standing& given_up, const Standing& kept);
+// Describes a series as if it were a member that has all its entries.
+Standing StandingOf(const backup::Series& series);
+
 // `raftkvctl member heal` gives up the history that the node is seen to hold. The new member's id
 // says so, because the id is replicated with the change, and is used only once.
 NodeId IdThatGivesUp(const ClusterHistory& history, uint64_t random);
@@ -53,7 +61,7 @@ bool WasRestoredOtherwise(const Peer& cluster, const Standing& own);
 // Checks whether this member should go on without the others. Returns kFailedPrecondition if they
 // have a majority, and kOutOfRange if one of them has more.
 Status CheckMayGoOnAlone(const Standing& own, std::span<const Peer> peers,
-                         const datadir::RecoverRequest& request);
+                         const RecoverRequest& request);
 
 // Names both sides of a conflict, for the log.
 std::string DescribeConflict(const Standing& own, const Standing& other);

@@ -37,6 +37,11 @@ class RunningMember {
   virtual void TransferLeadership(NodeId to) = 0;
   // As in server::Replica.
   virtual void SetHold(raft::Hold hold, Index needed) = 0;
+  // Refuses calls about keys and leases for this reason, or serves them again. Must not block.
+  virtual void Withhold(Wait reason) = 0;
+  // Has this leader add `fresh` for the node at `peer_urls`, in place of `old` if that is set. Fails with
+  // kUnavailable if another member has that address by now. Takes a few seconds at most.
+  virtual Status Admit(const Urls& peer_urls, NodeId old, NodeId fresh) = 0;
 };
 
 }  // namespace raftkv::start

@@ -10,10 +10,10 @@
 #include "common/log.h"
 #include "common/text.h"
 #include "datadir/force_new_cluster.h"
-#include "datadir/markers.h"
+#include "datadir/member_roles.h"
+#include "start/decide_restore.h"
 #include "start/inspect.h"
 #include "start/rules.h"
-#include "start/set_aside.h"
 
 namespace raftkv::start {
 namespace {
@@ -22,6 +22,16 @@ namespace {
 constexpr int64_t kSlowRetryMs = 15'000;
 // A wait is logged at most this often if its reason changes, and else ten times less often.
 constexpr int64_t kLogWaitMs = 1000;
+// How long a start waits for the listing of its backup, if it can go on without that, and if it can't.
+constexpr int64_t kQuickListingMs = 4000;
+constexpr int64_t kFullListingMs = 15'000;
+
+// From this level on, no member can go back to a version that knows only markers.
+constexpr uint32_t kFeatureLevelOfStartRecord = 12;
+
+void SetKnownUrls(const Urls& urls, StartRecord* record) {
+  record->mutable_known_urls()->Assign(urls.begin(), urls.end());
+}
 
 }  // namespace
 
@@ -37,19 +47,23 @@ Starter::~Starter() { CloseDirectory(); }
 
 StatusOr<std::unique_ptr<Started>> Starter::Step() {
   facts_.peers.reset();
-  // A node that waits for a majority may be the only survivor.
-  if (is_inspected_ && data_) {
-    facts_.directory.recover_request = datadir::ReadRecoverRequest(facts_.flags.data_dir, env_);
-  }
+  if (is_inspected_) ServeRequests();
   if (world_->SteadyMs() >= next_slow_retry_ms_) {
     next_slow_retry_ms_ = world_->SteadyMs() + kSlowRetryMs;
-    facts_.backups.reset();
+    if (BackupsOfCluster(facts_).empty()) {
+      facts_.backups.reset();
+    } else {
+      ListBackups();
+    }
     if (decision_.action == Action::kWait) facts_.heal_failure = Status::Ok();
   }
   if (world_->SteadyMs() >= next_look_ms_) facts_.restore.backup.reset();
   if (world_->SteadyMs() >= next_restore_ms_) facts_.restore.failure = Status::Ok();
   while (true) {
-    if (!is_inspected_) InspectDirectory();
+    if (!is_inspected_) {
+      InspectDirectory();
+      ServeRequests();
+    }
     facts_.waited_ms = world_->SteadyMs() - inspected_ms_;
     decision_ = Decide(facts_);
     LogDecision();
@@ -68,7 +82,7 @@ StatusOr<bool> Starter::CarryOut() {
     case Action::kAskOwnAddress:
       return go_on(AskOwnAddress());
     case Action::kListBackups:
-      facts_.backups = host_->ListBackups();
+      ListBackups();
       return true;
     case Action::kFindBackup:
       FindBackup();
@@ -81,7 +95,14 @@ StatusOr<bool> Starter::CarryOut() {
     case Action::kOffer:
       Offer(decision_.offer);
       return true;
+    case Action::kAssumeMembers:
+      CloseDirectory();
+      if (given_members_.empty()) given_members_ = facts_.flags.members;
+      facts_.flags = host_->AssumeMembers(decision_.members);
+      founder_answers_.clear();
+      return true;
     case Action::kPrepareRestore:
+      RAFTKV_RETURN_IF_ERROR(ShowWaiting(Wait::kAtWork));
       return go_on(PrepareRestore());
     case Action::kRestore:
       return go_on(Restore());
@@ -90,6 +111,7 @@ StatusOr<bool> Starter::CarryOut() {
     case Action::kJoin:
       return go_on(Join(peers.at(decision_.peer)));
     case Action::kHeal:
+      if (is_listening_) RAFTKV_RETURN_IF_ERROR(ShowWaiting(Wait::kAtWork));
       return Heal(peers.at(decision_.peer));
     case Action::kForce:
       return CatchUpFromBackup() ? true : go_on(Force());
@@ -97,15 +119,17 @@ StatusOr<bool> Starter::CarryOut() {
       return go_on(DeclineRecovery({decision_.code, decision_.why}));
     case Action::kNoteLeftOut:
       CloseDirectory();
-      return go_on(datadir::WriteMarker(facts_.flags.data_dir, datadir::kRemovedMarker,
-                                        std::string(datadir::kLeftOutNote) + "\n", env_));
+      return go_on(
+          record_->Update([](StartRecord* record) { record->set_removal(datadir::kLeftOutNote); }));
     case Action::kConvert:
       CloseDirectory();
       return go_on(host_->ConvertEtcdData());
     case Action::kRefuse:
       return Status(decision_.code, decision_.why);
-    case Action::kOpen:
     case Action::kWait:
+      RAFTKV_RETURN_IF_ERROR(ShowWaiting(decision_.wait));
+      break;
+    case Action::kOpen:
       break;
   }
   return false;
@@ -142,6 +166,7 @@ void Starter::LogDecision() {
 void Starter::InspectDirectory() {
   facts_.directory = {};
   facts_.peers.reset();
+  decision_ = {};
   if (Status inspected = ClaimAndInspect(); !inspected.ok()) {
     facts_.directory = {Contents::kUnusable, std::move(inspected)};
   }
@@ -157,11 +182,14 @@ Status Starter::ClaimAndInspect() {
       return Status::Ok();
     }
     facts_.flags = *std::move(claimed);
+    RAFTKV_ASSIGN_OR_RETURN(record_, datadir::StartRecordFile::Open(facts_.flags.data_dir, env_));
+    desk_->SetNode(facts_.flags);
+    desk_->NoteTaken(record_->Get().go_on_alone());
     is_claimed_ = true;
   }
   const Flags& flags = facts_.flags;
-  RAFTKV_RETURN_IF_ERROR(FinishSettingAside(flags.data_dir, world_->WallMs(), env_));
-  Inspection inspection = Inspect(flags, engine_, stop_);
+  RAFTKV_RETURN_IF_ERROR(FinishSettingAside(MoveNow()));
+  Inspection inspection = Inspect(flags, record_->Get(), engine_, stop_);
   facts_.directory = std::move(inspection.facts);
   data_ = std::move(inspection.data);
   if (facts_.directory.contents == Contents::kEmpty && flags.state == InitialState::kExisting) {
@@ -169,9 +197,15 @@ Status Starter::ClaimAndInspect() {
   }
   if (facts_.directory.contents != Contents::kEmpty) return Status::Ok();
   InspectRestore();
+  if (facts_.directory.is_catching_up() && !facts_.choice) {
+    RecoverRequest choice;
+    choice.set_kind(RecoverRequest::RESTORE);
+    choice.set_history(facts_.directory.record.replacement().series());
+    Adopt(choice);
+  }
   // A single node has no record of its first start, but its restored history must be unique too.
-  if (flags.restore.if_empty) facts_.directory.id = world_->Random();
-  if ((flags.state == InitialState::kExisting && !flags.restore.if_empty) ||
+  if (flags.has_backup()) facts_.directory.id = world_->Random();
+  if ((flags.state == InitialState::kExisting && !flags.has_backup()) ||
       flags.members.size() <= 1 || flags.forces_new_cluster) {
     return Status::Ok();
   }
@@ -183,47 +217,78 @@ Status Starter::ClaimAndInspect() {
                                                 world_->Random(), env_));
   facts_.directory.id = first_start_->Answer(flags.id).directory;
   facts_.directory.is_founder = first_start_->may_start();
-  if (flags.restore.if_empty) Offer(wal::RestoreOffer{0, "has not looked for a backup yet"});
-  return host_->AnswerFounders(first_start_.get(), facts_.directory.is_catching_up()
-                                                       ? Rollback::kSetAside
-                                                       : Rollback::kEmpty);
+  if (flags.has_backup()) Offer(wal::RestoreOffer{0, "has not looked for a backup yet"});
+  return ShowWaiting(Wait::kAtWork);
+}
+
+AsideMove Starter::MoveNow() const {
+  return {facts_.flags.data_dir, record_.get(), world_->WallMs(), env_};
 }
 
 void Starter::CloseDirectory() {
-  if (first_start_) (void)host_->AnswerFounders(nullptr, Rollback::kNone);
+  if (std::exchange(is_listening_, false)) (void)host_->Listen(nullptr, nullptr);
+  desk_->SetWaiting(std::nullopt, Rollback::kNone);
   first_start_.reset();
   data_.reset();
   is_inspected_ = false;
 }
 
-// The flags may be out of date, so this also asks where the directory and DNS say.
+// The flags may be out of date, so this also has the URLs in the directory, in the backup and in DNS.
+Urls Starter::UrlsToAsk() const {
+  const Flags& flags = facts_.flags;
+  Urls urls;
+  for (const ClusterMember& member : flags.members) {
+    if (member.id != flags.id) AddUrls(member.peer_urls, flags.peer_urls, &urls);
+  }
+  AddUrls(facts_.directory.known_urls, flags.peer_urls, &urls);
+  if (const auto& backup = facts_.restore.backup; backup && backup->ok())
+    AddUrls(Urls((*backup)->peer_urls.begin(), (*backup)->peer_urls.end()), flags.peer_urls, &urls);
+  if (facts_.directory.has_data()) {
+    AddUrls(host_->DiscoverPeers(), flags.peer_urls, &urls);
+  } else if (facts_.backups) {
+    Urls restored = UrlsToRestore(facts_);
+    std::erase_if(restored, [&flags](const std::string& url) {
+      return std::ranges::any_of(flags.members, [&url](const ClusterMember& member) {
+        return ShareUrl(member.peer_urls, {url});
+      });
+    });
+    AddUrls(restored, flags.peer_urls, &urls);
+  }
+  return urls;
+}
+
+void Starter::ListBackups() {
+  const bool is_needed = facts_.flags.state != InitialState::kNew ||
+                         facts_.restore_flags().if_empty || facts_.directory.has_data();
+  auto listed = world_->ListBackups(is_needed ? kFullListingMs : kQuickListingMs,
+                                    /*may_create=*/!facts_.restore_flags().if_empty);
+  has_listed_backups_ = has_listed_backups_ || listed.ok();
+  // A backup that was seen does not vanish when its storage fails or is unmounted.
+  const bool shows_backup = listed.ok() && !BackupsOfCluster(facts_.flags, *listed).empty();
+  if (shows_backup || BackupsOfCluster(facts_).empty()) facts_.backups = std::move(listed);
+  next_slow_retry_ms_ = world_->SteadyMs() + kSlowRetryMs;
+  facts_.peers.reset();
+}
+
 Status Starter::AskPeers() {
   const Flags& flags = facts_.flags;
   const DirectoryFacts& directory = facts_.directory;
-  Questions questions;
+  Questions questions{UrlsToAsk()};
   for (const ClusterMember& member : flags.members) {
-    if (member.id == flags.id) continue;
-    AddUrls(member.peer_urls, flags.peer_urls, &questions.urls);
-    if (!first_start_) continue;
+    if (member.id == flags.id || !first_start_) continue;
     for (const std::string& url : member.peer_urls) questions.founders[url] = member.id;
   }
-  AddUrls(directory.known_urls, flags.peer_urls, &questions.urls);
-  if (const auto& backup = facts_.restore.backup; backup && backup->ok()) {
-    const std::set<std::string>& urls = (*backup)->peer_urls;
-    AddUrls(Urls(urls.begin(), urls.end()), flags.peer_urls, &questions.urls);
-  }
-  if (directory.has_data()) {
-    AddUrls(host_->DiscoverPeers(), flags.peer_urls, &questions.urls);
-    if (directory.removal != Removal::kRemoved) questions.own = directory.standing;
-  }
-  if (data_ && (directory.recover_request || flags.forces_new_cluster)) {
+  if (directory.has_data() && directory.removal != Removal::kRemoved)
+    questions.own = directory.standing;
+  if (data_ && (directory.record.has_go_on_alone() || flags.forces_new_cluster)) {
     AddClientUrls(directory.membership, data_->recovered.published, &questions);
-    questions.is_urgent = directory.recover_request && directory.recover_request->is_takeover;
+    questions.is_urgent = directory.record.go_on_alone().is_takeover();
     // The others then refuse to take over as well, while this member can't respond.
-    if (questions.is_urgent && questions.own) questions.own->nominee = directory.standing.member;
+    if (questions.is_urgent && questions.own) questions.own->goes_on_alone = true;
   }
   RAFTKV_ASSIGN_OR_RETURN(std::vector<Peer> peers, world_->Ask(questions));
   for (Peer& peer : peers) {
+    AdoptChoiceOf(peer);
     // An offer to restore counts only while it is made.
     if (peer.first_start && !peer.first_start->restore) {
       founder_answers_[peer.url] = *peer.first_start;
@@ -280,8 +345,13 @@ Status Starter::Bootstrap(std::span<const Peer> peers) {
       first_start_ ? first_start_->Directories(flags.id)
                    : std::map<NodeId, uint64_t>{{flags.id, world_->Random()}};
   if (directories.empty()) return {Code::kInternal, "a founder has not named its directory"};
-  return CreateDatabase(begun.value_or(FoundedHistory(flags.cluster, directories)), flags.id,
-                        members);
+  const ClusterHistory history = begun.value_or(FoundedHistory(flags.cluster, directories));
+  if (flags.has_backup() && !has_listed_backups_ &&
+      !facts_.HasChosen(RecoverRequest::BEGIN_EMPTY)) {
+    RAFTKV_RETURN_IF_ERROR(
+        record_->Update([&](StartRecord* record) { record->set_unchecked(history.id.value()); }));
+  }
+  return CreateDatabase(history, flags.id, members);
 }
 
 Status Starter::Join(const Peer& cluster) {
@@ -291,16 +361,24 @@ Status Starter::Join(const Peer& cluster) {
     return {Code::kFailedPrecondition,
             "a database has appeared in " + flags.data_dir + "; start the node again"};
   }
+  const Standing& own = facts_.directory.standing;
+  const Standing kept = cluster.standing.value_or(Standing());
+  std::optional<raftkvpb::LostWrites> lost;
+  if (!HoldsOtherHistory(own, kept) && !own.is_contradicted) {
+    lost.emplace();
+  } else if (data_) {
+    if (const auto counted = CountWritesAfter(data_->recovered, SharedTo(own, kept)); counted.ok())
+      lost = *counted;
+  }
   CloseDirectory();
   Urls others;
   for (const ClusterMember& member : cluster.members) {
     if (!member.removed) AddUrls(member.peer_urls, flags.peer_urls, &others);
   }
-  RAFTKV_RETURN_IF_ERROR(datadir::WriteMarker(flags.data_dir, datadir::kGivenIdMarker,
-                                              raftkv::Join(others, "\n") + "\n", env_));
-  RAFTKV_RETURN_IF_ERROR(SetAside(flags.data_dir, world_->WallMs(), env_));
+  RAFTKV_RETURN_IF_ERROR(record_->Update(std::bind_front(SetKnownUrls, others)));
+  RAFTKV_RETURN_IF_ERROR(SetAside(MoveNow(), lost));
   // Others take the time of a recovery to be by the clock of whichever member tells them of it.
-  ClusterHistory history = cluster.standing.value_or(Standing()).history;
+  ClusterHistory history = kept.history;
   for (HistoryBranch& branch : history.ancestors) {
     if (branch.time_ms != 0) branch.time_ms -= cluster.clock_ahead_ms;
   }
@@ -328,69 +406,73 @@ bool Starter::Heal(const Peer& cluster) {
 }
 
 Status Starter::DeclineRecovery(const Status& refusal) {
-  facts_.directory.recover_request.reset();
   facts_.newer_backup.reset();
   facts_.peers.reset();
-  return datadir::AnswerRecoverRequest(facts_.flags.data_dir, refusal, env_);
+  const RecoverRequest request = facts_.directory.record.go_on_alone();
+  facts_.directory.record.clear_go_on_alone();
+  RAFTKV_RETURN_IF_ERROR(record_->Update([](StartRecord* record) { record->clear_go_on_alone(); }));
+  desk_->Respond(request, ResponseOf(refusal));
+  return Status::Ok();
 }
 
 Status Starter::Force() {
   if (!data_) return {Code::kInternal, "the directory is not open"};
   const Flags& flags = facts_.flags;
-  const std::optional<datadir::RecoverRequest> request = facts_.directory.recover_request;
+  const bool is_requested = facts_.directory.record.has_go_on_alone();
+  const RecoverRequest request = facts_.directory.record.go_on_alone();
   const auto survivor = datadir::ExamineSurvivor(data_->engine.get(), data_->recovered);
-  if (!survivor.ok() && request) return DeclineRecovery(survivor.status());
+  if (!survivor.ok() && is_requested) return DeclineRecovery(survivor.status());
   RAFTKV_RETURN_IF_ERROR(survivor.status());
   const Urls others = UrlsOfOthers(survivor->membership, survivor->identity.node, flags);
-  RAFTKV_RETURN_IF_ERROR(datadir::WriteMarker(flags.data_dir, datadir::kGivenIdMarker,
-                                              raftkv::Join(others, "\n") + "\n", env_));
-  RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(flags.data_dir, datadir::kRemovedMarker, env_));
+  RAFTKV_RETURN_IF_ERROR(record_->Update([&others](StartRecord* record) {
+    SetKnownUrls(others, record);
+    record->clear_removal();
+  }));
   const datadir::ForceOptions force{
       ClusterId(world_->Random()),
       flags.peer_urls,
-      request && request->keeps_revisions,
+      request.keeps_revisions(),
       std::chrono::system_clock::time_point(std::chrono::milliseconds(world_->WallMs())),
       HistoryId(world_->Random()),
       backup_revision_,
-      request && request->is_takeover};
+      request.is_takeover()};
   if (Status forced = datadir::ForceNewCluster(data_->engine.get(), &data_->recovered, force);
       !forced.ok()) {
-    if (request) RAFTKV_RETURN_IF_ERROR(DeclineRecovery(forced));
+    if (is_requested) RAFTKV_RETURN_IF_ERROR(DeclineRecovery(forced));
     return forced.WithMessage("no new cluster was made: " + forced.message());
   }
-  std::string report =
-      flags.name + " is now a cluster of one member.\n" + backup_report_.value_or("");
+  std::string report = flags.name + (force.is_takeover ? " has taken over, and" : "") +
+                       " is now a cluster of one member.\n" + backup_report_.value_or("");
   if (!survivor->IsOnlyVoter() || backup_revision_ == 0)
     report += datadir::DescribeLoss(*survivor, force.keeps_revisions);
   report += datadir::DescribeRoles(*survivor, force.is_takeover);
-  if (!survivor->membership.InfoOf(survivor->identity.node).site.empty()) {
-    report +=
-        "The other members join by themselves when they run: " + raftkv::Join(others, ", ") + "\n";
-  } else if (!survivor->IsOnlyVoter()) {
-    report +=
-        "To bring the other members back, start them with --heal: " + raftkv::Join(others, ", ") +
-        "\n";
+  if (!survivor->IsOnlyVoter()) {
+    report += "The other members join by themselves when they run: " + raftkv::Join(others, ", ") +
+              "\nFor one that has lost its data, run raftkvctl recover again once it runs.\n";
   }
   for (const absl::string_view line : absl::StrSplit(report, '\n', absl::SkipEmpty())) {
     LogEvent(EventKind::kRepair, LogLevel::kWarning, "{}", std::string(line));
   }
   CloseDirectory();
   has_forced_ = true;
-  RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(flags.data_dir, datadir::kContradictedMarker, env_));
-  if (request) RAFTKV_RETURN_IF_ERROR(datadir::AnswerRecoverRequest(flags.data_dir, report, env_));
-  if (!flags.forces_new_cluster) return Status::Ok();
-  return datadir::WriteMarker(flags.data_dir, datadir::kForcedMarker, "\n", env_);
+  RAFTKV_RETURN_IF_ERROR(record_->Update([&flags](StartRecord* record) {
+    record->clear_is_contradicted();
+    record->clear_go_on_alone();
+    record->set_was_forced(flags.forces_new_cluster);
+  }));
+  if (is_requested) desk_->Respond(request, ResponseOf(report));
+  return Status::Ok();
 }
 
 StatusOr<std::unique_ptr<Started>> Starter::Open() {
   if (!data_) return Status(Code::kInternal, "the directory is not open");
   RAFTKV_RETURN_IF_ERROR(datadir::MigrateIfOld(stop_, &*data_));
+  // Members that a restore has left out may still turn up.
+  if (!given_members_.empty()) facts_.flags.members = given_members_;
   const Flags& flags = facts_.flags;
   Standing& own = facts_.directory.standing;
   own.worked_ms = std::min(own.worked_ms, world_->WallMs());  // as in Supervisor::NoteWork
-  if (!flags.forces_new_cluster) {
-    RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(flags.data_dir, datadir::kForcedMarker, env_));
-  } else if (!has_forced_) {
+  if (flags.forces_new_cluster && !has_forced_) {
     // In etcd, a flag that is left in place throws out the members that were added since.
     LogWarning(
         "--force-new-cluster has no effect, because an earlier start has carried it out; remove "
@@ -401,21 +483,36 @@ StatusOr<std::unique_ptr<Started>> Starter::Open() {
                flags.members.size());
   }
   RAFTKV_RETURN_IF_ERROR(DiscardRestore());
-  if (facts_.directory.is_catching_up())
-    RAFTKV_RETURN_IF_ERROR(datadir::WriteRollbackChoice(flags.data_dir, {}, env_));
-  for (const char* marker : {datadir::kRemovedMarker, datadir::kSoundMarker}) {
-    RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(flags.data_dir, marker, env_));
-  }
-  RAFTKV_RETURN_IF_ERROR(
-      datadir::WriteMarker(flags.data_dir, datadir::kMemberMarker, own.name + "\n", env_));
+  const StartRecord before = record_->Get();
   MemberNote note{own.history, own.member, own.worked_ms, world_->WallMs(), own.last};
-  note.clock_ahead_ms = ReadMemberNote(flags.data_dir, env_).value_or(note).clock_ahead_ms;
-  // A node on a full disk must still start.
-  if (const Status noted = WriteMemberNote(flags.data_dir, note, env_); !noted.ok()) {
-    LogWarning("{}", noted.message());
+  note.clock_ahead_ms = DecodeMemberNote(before.member_note()).value_or(note).clock_ahead_ms;
+  Status recorded = record_->Update([&](StartRecord* record) {
+    record->set_name(own.name);
+    record->set_member_note(EncodeMemberNote(note));
+    record->set_was_forced(record->was_forced() && flags.forces_new_cluster);
+    record->clear_replacement();
+    record->clear_removal();
+    record->clear_is_sound();
+  });
+  // A node on a full disk must still start, unless the next start would misjudge its directory.
+  if (!before.has_name() || before.has_replacement() || before.has_removal())
+    RAFTKV_RETURN_IF_ERROR(recorded);
+  if (recorded.ok() && datadir::LowestPublishedLevel(own.membership, data_->recovered.published) >=
+                           kFeatureLevelOfStartRecord) {
+    recorded = record_->ConvertMarkers();
   }
-  return std::make_unique<Started>(
-      Started{flags, own, note, facts_.directory.known_urls, *std::move(data_)});
+  if (!recorded.ok()) LogWarning("{}", recorded.message());
+
+  Doubts doubts = DoubtsAtStart(own, flags, before);
+  if (facts_.peers) {
+    doubts.of_other_site = ReviseDoubts(doubts, own, flags, *facts_.peers).of_other_site;
+  }
+  auto started = std::make_unique<Started>(
+      Started{flags, own, note, facts_.directory.known_urls, *std::move(data_), record_, desk_,
+              std::move(doubts), facts_.backups && !has_listed_backups_});
+  desk_->Share(std::nullopt);
+  CloseDirectory();
+  return started;
 }
 
 }  // namespace raftkv::start

@@ -13,7 +13,10 @@
 
 #include "datadir/open.h"
 #include "start/decide.h"
+#include "start/decide_doubt.h"
+#include "start/desk.h"
 #include "start/member_note.h"
+#include "start/set_aside.h"
 #include "start/surroundings.h"
 
 namespace raftkv::start {
@@ -28,16 +31,14 @@ class StartHost {
   // called again after the data was set aside for a restore.
   virtual StatusOr<std::optional<Flags>> ClaimDirectory() = 0;
   virtual Status ConvertEtcdData() = 0;
-  // Answers the other founders from `record`, until it is called with null. Other askers get `state`.
-  virtual Status AnswerFounders(const wal::FirstStart* record, Rollback state) = 0;
+  // Returns the flags as if --initial-cluster had these members, with the ids that follow from that.
+  virtual Flags AssumeMembers(const std::vector<ClusterMember>& members) = 0;
+  // Answers other nodes from `desk`, and founders from `record` if there is one. A null `desk` ends that.
+  virtual Status Listen(const wal::FirstStart* record, Desk* desk) = 0;
   // Returns the peer URLs that DNS has, if the node is told to look there.
   virtual Urls DiscoverPeers() = 0;
-  // Describes the backups that may be of this node's cluster.
-  virtual StatusOr<std::vector<std::string>> ListBackups() = 0;
   // Returns the backup's place, unless its disk seems to be missing.
   virtual StatusOr<backup::Place*> ReachBackup() = 0;
-  // Works like backup::ReadAllEnds, but gives up after a few seconds.
-  virtual StatusOr<std::vector<backup::Series>> ReadBackupEnds(ClusterId cluster) = 0;
   // These two are for showing progress.
   virtual void OnDecision(const Decision& /*decision*/) {}
   virtual void OnBackupRead(uint64_t /*bytes*/) {}
@@ -50,6 +51,10 @@ struct Started {
   MemberNote note;
   Urls known_urls;
   datadir::Directory data;  // call datadir::BeginRun next
+  std::shared_ptr<datadir::StartRecordFile> record;
+  std::shared_ptr<Desk> desk;
+  Doubts doubts;
+  bool has_waited_for_backup = false;  // in vain
 };
 
 class Starter {
@@ -74,7 +79,9 @@ class Starter {
   // Returns false if the node has to wait.
   StatusOr<bool> CarryOut();
 
+  Urls UrlsToAsk() const;
   Status AskPeers();
+  void ListBackups();
   Status AskOwnAddress();
   Status Bootstrap(std::span<const Peer> peers);
   Status Join(const Peer& cluster);
@@ -83,6 +90,16 @@ class Starter {
   Status DeclineRecovery(const Status& refusal);
   StatusOr<std::unique_ptr<Started>> Open();
   Status CreateDatabase(const ClusterHistory& history, NodeId member, const Membership& members);
+
+  AsideMove MoveNow() const;
+
+  // These are in starter_requests.cc.
+  Status ShowWaiting(Wait reason);
+  void ServeRequests();
+  std::optional<RecoverResponse> Handle(const RecoverRequest& request);
+  RecoverResponse MakeSurvey(const RecoverRequest& wish);
+  void Adopt(const RecoverRequest& choice);
+  void AdoptChoiceOf(const Peer& peer);
 
   // These are in starter_restore.cc.
   void InspectRestore();
@@ -105,6 +122,14 @@ class Starter {
   rocksdb::Env* const env_;
   const std::stop_token stop_;
 
+  const std::shared_ptr<Desk> desk_ = std::make_shared<Desk>(env_);
+  std::shared_ptr<datadir::StartRecordFile> record_;
+  Waiting waiting_;
+  std::vector<ClusterMember> given_members_;  // set once others are assumed
+  bool is_listening_ = false;
+  bool has_listed_backups_ = false;
+  uint64_t backup_bytes_read_ = 0;
+  int64_t next_progress_ms_ = 0;
   bool is_claimed_ = false;
   bool is_inspected_ = false;
   bool has_forced_ = false;

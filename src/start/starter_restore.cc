@@ -1,14 +1,13 @@
-// The Starter's actions that read the backup. decide_restore.h explains their order for --restore-if-empty.
+// The Starter's actions that read the backup. decide_restore.h explains their order for a restore.
 #include <algorithm>
 #include <sstream>
 
 #include "backup/rebuild.h"
 #include "common/log.h"
-#include "datadir/markers.h"
+#include "datadir/file_names.h"
 #include "datadir/member_roles.h"
 #include "start/catch_up.h"
 #include "start/decide_restore.h"
-#include "start/set_aside.h"
 #include "start/starter.h"
 #include "store/snapshot/restore.h"
 
@@ -18,6 +17,8 @@ namespace {
 // Describes the database beside it, and exists only while that is whole.
 constexpr char kPreparedMarker[] = "prepared";
 constexpr int64_t kPeersFreshMs = 2000;
+constexpr int64_t kProgressPauseMs = 1000;
+constexpr int64_t kComparisonPatienceMs = 15'000;
 
 std::string RestoreFolder(const Flags& flags) {
   return flags.data_dir + "/" + datadir::kRestoringFolder;
@@ -42,7 +43,7 @@ store::RestoreOptions NewMemberOptions(const Facts& facts, const store::EngineOp
 void Starter::InspectRestore() {
   const Flags& flags = facts_.flags;
   const std::string folder = RestoreFolder(flags);
-  std::istringstream marker(datadir::ReadMarker(folder, kPreparedMarker, env_).value_or(""));
+  std::istringstream marker(datadir::ReadSmallFile(folder, kPreparedMarker, env_).value_or(""));
   uint64_t inputs = 0, member = 0, history = 0;
   std::string description;
   if (std::getline(marker >> inputs >> member >> history >> std::ws, description) &&
@@ -67,7 +68,8 @@ int64_t Starter::RetryTime(int64_t began_ms) const {
 void Starter::FindBackup() {
   const Flags& flags = facts_.flags;
   RestoreFacts& seen = facts_.restore;
-  backup::LostCluster lost{flags.cluster, {}, flags.restore.history, flags.restore.to};
+  const RestoreFlags restore = facts_.restore_flags();
+  backup::LostCluster lost{flags.cluster, {}, restore.history, restore.to};
   for (const ClusterMember& member : flags.members)
     lost.peer_urls.insert(member.peer_urls.begin(), member.peer_urls.end());
   const int64_t began_ms = world_->SteadyMs();
@@ -78,6 +80,7 @@ void Starter::FindBackup() {
   next_look_ms_ = RetryTime(began_ms);
   facts_.peers.reset();
   if (!found.ok()) return;
+  has_listed_backups_ = true;
   if (found->version != backup_version_) {
     seen.has_changed = !backup_version_.empty();
     backup_version_ = found->version;
@@ -90,7 +93,7 @@ void Starter::FindBackup() {
 Status Starter::DiscardRestore() {
   const std::string folder = RestoreFolder(facts_.flags);
   facts_.directory.prepared.reset();
-  RAFTKV_RETURN_IF_ERROR(datadir::RemoveMarker(folder, kPreparedMarker, env_));
+  RAFTKV_RETURN_IF_ERROR(datadir::RemoveSmallFile(folder, kPreparedMarker, env_));
   return store::RemoveTree(folder, env_);
 }
 
@@ -107,7 +110,17 @@ StatusOr<backup::RebuildOptions> Starter::MakeRoomToRebuild() {
   rebuild.engine.block_cache_bytes = engine_.block_cache_bytes;
   rebuild.engine.kv_memtable_bytes = engine_.kv_memtable_bytes;
   rebuild.engine.open_tables_max = engine_.open_tables_max;
-  rebuild.on_read = [this](uint64_t bytes) { host_->OnBackupRead(bytes); };
+  backup_bytes_read_ = 0;
+  rebuild.on_read = [this](uint64_t bytes) {
+    host_->OnBackupRead(bytes);
+    backup_bytes_read_ += bytes;
+    if (world_->SteadyMs() < next_progress_ms_) return;
+    next_progress_ms_ = world_->SteadyMs() + kProgressPauseMs;
+    if (desk_->is_due() || facts_.directory.record.has_go_on_alone()) {
+      desk_->ShowProgress(fmt::format("{:.1f} MiB of the backup read",
+                                      static_cast<double>(backup_bytes_read_) / (1 << 20)));
+    }
+  };
   return rebuild;
 }
 
@@ -116,15 +129,16 @@ Status Starter::BuildRestore(const backup::LostBackup& found) {
   const std::string folder = RestoreFolder(flags);
   RAFTKV_ASSIGN_OR_RETURN(const backup::RebuildOptions rebuild, MakeRoomToRebuild());
   RAFTKV_ASSIGN_OR_RETURN(backup::Place* const place, host_->ReachBackup());
-  RAFTKV_ASSIGN_OR_RETURN(const backup::RestoredMoment moment,
-                          backup::RestoreLostBackup(place, found, flags.restore.to, rebuild,
-                                                    NewMemberOptions(facts_, rebuild.engine)));
+  RAFTKV_ASSIGN_OR_RETURN(
+      const backup::RestoredMoment moment,
+      backup::RestoreLostBackup(place, found, facts_.restore_flags().to, rebuild,
+                                NewMemberOptions(facts_, rebuild.engine)));
   const uint64_t inputs = InputsOfRestore(facts_, found);
   RAFTKV_RETURN_IF_ERROR(
-      datadir::WriteMarker(folder, kPreparedMarker,
-                           fmt::format("{} {} {} {}\n", inputs, flags.id.value(),
-                                       moment.history.value(), moment.description),
-                           env_));
+      datadir::WriteSmallFile(folder, kPreparedMarker,
+                              fmt::format("{} {} {} {}\n", inputs, flags.id.value(),
+                                          moment.history.value(), moment.description),
+                              env_));
   facts_.directory.prepared = {inputs, moment};
   return Status::Ok();
 }
@@ -145,11 +159,13 @@ Status Starter::Restore() {
   const Flags& flags = facts_.flags;
   const std::string folder = RestoreFolder(flags);
   const HistoryId history = facts_.directory.prepared.value_or(PreparedRestore()).moment.history;
-  RAFTKV_RETURN_IF_ERROR(
-      datadir::WriteMarker(flags.data_dir, datadir::kRestoredMarker,
-                           fmt::format("{} {} {:d}\n", history.value(), world_->WallMs(),
-                                       facts_.directory.is_catching_up()),
-                           env_));
+  const bool is_chosen = facts_.choice && (facts_.choice->serial() != 0 || !flags.restore.if_empty);
+  RAFTKV_RETURN_IF_ERROR(record_->Update([&](StartRecord* record) {
+    record->mutable_restore()->set_history(history.value());
+    record->mutable_restore()->set_time_ms(world_->WallMs());
+    record->mutable_restore()->set_has_replaced_data(facts_.directory.is_catching_up());
+    if (is_chosen) record->set_acknowledged(history.value());
+  }));
   CloseDirectory();
   RAFTKV_RETURN_IF_ERROR(
       store::RenameNew(datadir::DatabasePath(folder), datadir::DatabasePath(flags.data_dir), env_));
@@ -157,9 +173,20 @@ Status Starter::Restore() {
 }
 
 Status Starter::SetAsideForRestore() {
+  const StartRecord& record = facts_.directory.record;
+  std::optional<raftkvpb::LostWrites> lost;
+  if (!facts_.directory.is_catching_up()) {
+    if (!facts_.choice) Adopt(record.about_backup());
+    RAFTKV_RETURN_IF_ERROR(
+        record_->Update([](StartRecord* changed) { changed->mutable_replacement(); }));
+  } else if (data_) {
+    const auto counted =
+        CountWritesAfter(data_->recovered, Index(record.replacement().shared_to()));
+    if (counted.ok()) lost = *counted;
+  }
   CloseDirectory();
   is_claimed_ = false;
-  return SetAside(facts_.flags.data_dir, world_->WallMs(), env_);
+  return SetAside(MoveNow(), lost);
 }
 
 void Starter::CompareBackup() {
@@ -170,7 +197,8 @@ void Starter::CompareBackup() {
                      own.last.index,
                      own.last_write.index};
   const int64_t began_ms = world_->SteadyMs();
-  const StatusOr<std::vector<backup::Series>> all = host_->ReadBackupEnds(own.history.cluster);
+  const StatusOr<std::vector<backup::Series>> all =
+      world_->ReadBackupEnds(own.history.cluster, kComparisonPatienceMs);
   // While a backup does not respond, a majority may come back, or another member may take over.
   if (world_->SteadyMs() - began_ms > kPeersFreshMs) facts_.peers.reset();
   if (!all.ok()) {
@@ -215,8 +243,8 @@ bool Starter::CatchUpFromBackup() {
   backup_revision_ = newer->revision;
 
   const auto catch_up = [&](const backup::Series& series, datadir::Directory* data) -> Status {
-    if (facts_.directory.rollback.kind == datadir::RollbackChoice::Kind::kAccept)
-      return {Code::kCancelled, "raftkvctl rollback accept has given them up"};
+    if (facts_.directory.HasChosen(RecoverRequest::KEEP_DATA))
+      return {Code::kCancelled, "an operator has given them up"};
     RAFTKV_ASSIGN_OR_RETURN(backup::Place* const place, host_->ReachBackup());
     RAFTKV_ASSIGN_OR_RETURN(const backup::RebuildOptions rebuild, MakeRoomToRebuild());
     return CatchUp(place, series, rebuild, data);

@@ -6,7 +6,6 @@
 #include "common/events/events.h"
 #include "common/log.h"
 #include "common/text.h"
-#include "datadir/markers.h"
 #include "start/inspect.h"
 #include "start/rules.h"
 
@@ -24,6 +23,7 @@ constexpr int64_t kWorkingAfterMs = 1000;
 constexpr int64_t kClockComparisonIntervalMs = 60'000;
 constexpr int64_t kClockComparisonRetryMs = 1000;
 constexpr int64_t kClocksAgreeWithinMs = 1000;
+constexpr int64_t kDoubtLookIntervalMs = 300;
 constexpr int64_t kConflictLookIntervalMs = 1000;
 constexpr int64_t kFormerLookIntervalMs = 5000;
 constexpr int64_t kSightingLifeMs = 12'000;
@@ -35,25 +35,33 @@ bool LogIfFailed(const Status& status) {
   return status.ok();
 }
 
+std::string DescribeRivals(const Doubts& doubts) {
+  Urls urls;
+  for (const StartRecord::Rival& rival : doubts.rivals) urls.push_back(rival.peer_url());
+  return urls.empty() ? "" : "has met another history at " + Join(urls, ", ");
+}
+
 }  // namespace
 
-Supervisor::Supervisor(const Started& started, RunningMember* member, Surroundings* world,
-                       rocksdb::Env* env)
+Supervisor::Supervisor(const Started& started, RunningMember* member, Surroundings* world)
     : started_(started),
       flags_(started.flags),
       recovered_(started.data.recovered),
       member_(member),
       world_(world),
-      env_(env),
+      record_(*started.record),
+      desk_(*started.desk),
       started_ms_(world->SteadyMs()),
       fresh_id_(world->Random()),
-      rollbacks_(started, member, world, env),
-      takeover_(flags_, member, world, env),
+      rollbacks_(started, member, world),
       note_(started.note),
+      doubts_(started.doubts),
       // A lost member should hear of a recovery before it elects a leader with other lost ones.
-      must_look_(flags_.heals),
+      must_look_(true),
       own_(started.standing) {
   own_.name = flags_.name;
+  own_.wait = doubts_.wait();
+  own_.why = DescribeRivals(doubts_);
   if (recovered_.fence) own_.run = recovered_.fence->run();
 }
 
@@ -65,17 +73,18 @@ std::optional<std::string> Supervisor::Step() {
   NoteDamage(view);
   NoteContradiction(view);
   if (auto reason = rollbacks_.Watch()) return reason;
+  WithholdIfDue();
   HealIfDue(view);
-  if (auto reason = LookForRequest(view)) return reason;
-  may_take_over_ =
-      view.leader.none() && !view.membership.InfoOf(started_.standing.member).site.empty();
+  is_in_a_hurry_ = view.leader.none() || withheld_ != Wait::kNone;
   if (!view.leader.none()) {
     const std::lock_guard lock(mutex_);
     own_.heard_leader_ms = world_->WallMs();
   }
-  if (takeover_.is_due()) {
-    if (!takeover_.Step(view, AskEverybody(view))) return std::nullopt;
-    return "raftkvctl site take-over asks this member to go on alone";
+  if (desk_.is_due()) {
+    if (auto reason = ServeRequests(view)) return reason;
+    is_in_a_hurry_ = true;
+    // The response must not get lost in a restart that the request itself has caused.
+    if (desk_.is_passing_on()) return std::nullopt;
   }
   if (auto reason = LookForOriginal(view)) return reason;
 
@@ -85,17 +94,17 @@ std::optional<std::string> Supervisor::Step() {
   lagging_at_ = is_one_behind ? std::optional(view.held_by_all) : std::nullopt;
   if (is_one_stuck && now_ms >= next_work_note_ms_) NoteWork(view);
 
-  // Former members that can't reach this one must be looked for.
+  // Former members that can't reach this one must be looked for, and so must nodes that only the flags name.
   const bool misses_former =
-      !recovered_.former.ids.empty() &&
       UrlsToAsk(view) != UrlsOfOthers(view.membership, started_.standing.member, flags_);
   // A learner calls nobody by itself, so no refusal would tell it that it is no longer wanted.
   // Nor is a voter told if old copies don't know it as a member.
   const bool is_forgotten =
       view.leader.none() && (!view.membership.IsVoter(started_.standing.member) ||
                              now_ms - started_ms_ >= kFormerLookIntervalMs);
-  const bool is_due = now_ms >= next_look_ms_ && (misses_former || is_forgotten ||
-                                                  view.is_contradicted || !ForeignNodes().empty());
+  const bool is_due =
+      now_ms >= next_look_ms_ && (misses_former || is_forgotten || doubts_.wait() != Wait::kNone ||
+                                  view.is_contradicted || !ForeignNodes().empty());
   if (must_look_.exchange(false) || is_due || !UrlsOfSuccessor(view).empty())
     return LookAtOtherHistories(view);
   CompareClocks(view);
@@ -112,6 +121,7 @@ Standing Supervisor::StandingAt(const MemberView& view) const {
   own.last = view.last;
   own.outline = {view.lineage, view.commit};
   own.is_contradicted = view.is_contradicted;
+  own.membership = view.membership;
   rollbacks_.AddTo(&own);
   own.revision = state.revision();
   if (const store::Calendar calendar = state.calendar(); !calendar.empty()) {
@@ -123,7 +133,10 @@ Standing Supervisor::StandingAt(const MemberView& view) const {
   return own;
 }
 
-bool Supervisor::SaveNote() { return LogIfFailed(WriteMemberNote(flags_.data_dir, note_, env_)); }
+bool Supervisor::SaveNote() {
+  return LogIfFailed(record_.Update(
+      [this](StartRecord* record) { record->set_member_note(EncodeMemberNote(note_)); }));
+}
 
 // A node at another address than its member's may be a copy, whose original starts later.
 std::optional<std::string> Supervisor::LookForOriginal(const MemberView& view) {
@@ -151,10 +164,10 @@ std::optional<std::string> Supervisor::LookForOriginal(const MemberView& view) {
 void Supervisor::NoteDamage(const MemberView& view) {
   const store::KvStore& state = *recovered_.kv_store;
   if (state.damaged_reads() > 0 && !std::exchange(has_noted_damage_, true)) {
-    // If the disk takes no new file, the next start still looks for the damage by itself.
-    LogIfFailed(datadir::RemoveMarker(flags_.data_dir, datadir::kSoundMarker, env_));
-    LogIfFailed(datadir::WriteMarker(flags_.data_dir, datadir::kDamagedMarker,
-                                     "reads have met damaged data\n", env_));
+    LogIfFailed(record_.Update([](StartRecord* record) {
+      record->clear_is_sound();
+      record->set_damage("reads have met damaged data");
+    }));
   }
   const bool has_run_well = !view.leader.none() &&
                             state.applied().position.index >= recovered_.log.last &&
@@ -167,7 +180,7 @@ void Supervisor::OnCleanStop() {
   if (!flags_.heals || started_.standing.is_damaged || recovered_.kv_store->damaged_reads() > 0) {
     return;
   }
-  LogIfFailed(datadir::WriteMarker(flags_.data_dir, datadir::kSoundMarker, "\n", env_));
+  LogIfFailed(record_.Update([](StartRecord* record) { record->set_is_sound(true); }));
 }
 
 // The member goes on until the leader has replaced it, and then learns of its removal. The leader
@@ -205,31 +218,15 @@ void Supervisor::HealIfDue(const MemberView& view) {
 }
 
 void Supervisor::OnRemoved(const std::string& reason) const {
-  LogIfFailed(datadir::WriteMarker(flags_.data_dir, datadir::kRemovedMarker, reason + "\n", env_));
+  LogIfFailed(record_.Update([&reason](StartRecord* record) { record->set_removal(reason); }));
 }
 
 // --- Recovery -------------------------------------------------------------------------------------
 
 Questions Supervisor::AskEverybody(const MemberView& view) const {
-  Questions questions{UrlsOfOthers(view.membership, started_.standing.member, flags_),
-                      StandingAt(view)};
+  Questions questions{UrlsToSurvey(view), StandingAt(view)};
   AddClientUrls(view.membership, recovered_.kv_store->Members(), &questions);
   return questions;
-}
-
-// The next start repeats this check. Checking here avoids a restart if the request is refused.
-std::optional<std::string> Supervisor::LookForRequest(const MemberView& view) {
-  const auto request = datadir::ReadRecoverRequest(flags_.data_dir, env_);
-  if (!request) return std::nullopt;
-  const Standing own = StandingAt(view);
-  const auto peers = world_->Ask(AskEverybody(view));
-  if (!peers.ok()) return std::nullopt;
-  const Status allowed = CheckMayGoOnAlone(own, *peers, *request);
-  if (allowed.ok()) return "raftkvctl recover asks this member to go on alone";
-  LogEvent(EventKind::kRepair, LogLevel::kWarning, "raftkvctl recover was refused: {}",
-           allowed.message());
-  LogIfFailed(datadir::AnswerRecoverRequest(flags_.data_dir, allowed, env_));
-  return std::nullopt;
 }
 
 // The calendar dates the last write, but that time is compared with others by this machine's clock.
@@ -241,7 +238,7 @@ void Supervisor::CompareClocks(const MemberView& view) {
   }
   const Standing own = StandingAt(view);
   const auto peers = world_->Ask({.urls = UrlsOfOthers(view.membership, own.member, flags_),
-                                  .gives_way = [this] { return takeover_.is_due(); }});
+                                  .gives_way = [this] { return desk_.is_due(); }});
   if (!peers.ok()) return;
   compared_with_ = voters;
   next_comparison_ms_ = world_->SteadyMs() + kClockComparisonIntervalMs;
@@ -289,15 +286,9 @@ void Supervisor::CompareCalendar() {
   }
 }
 
-// Records that the cluster works now, so that a recovery elsewhere does not take it for lost.
-void Supervisor::NoteWork(const MemberView& view) {
+void Supervisor::NoteLastWrite(const MemberView& view, int64_t worked_ms) {
   Standing own = StandingAt(view);
-  const int64_t asked_ms = world_->WallMs();
-  const bool is_due = world_->SteadyMs() >= next_work_note_ms_;
-  if (!view.leader.none() && first_leader_ms_ &&
-      world_->SteadyMs() - *first_leader_ms_ >= kWorkingAfterMs && member_->ConfirmMajority()) {
-    own.worked_ms = std::max(own.worked_ms, asked_ms);
-  }
+  own.worked_ms = std::max(own.worked_ms, worked_ms);
   FindLastWrite(recovered_, view.first, recovered_.kv_store->applied().position, note_, &own);
   // After an outage, a write's stamp seems too old until the leader has corrected the calendar.
   const std::map<Term, int64_t> entered_ms = member_->View().terms_entered_ms;
@@ -305,13 +296,22 @@ void Supervisor::NoteWork(const MemberView& view) {
     own.worked_ms = std::max(own.worked_ms, entered->second);
   // A time in the future comes from a wrong clock, and would outlast every later recovery.
   own.worked_ms = std::min(own.worked_ms, world_->WallMs());
-  {
-    const std::lock_guard lock(mutex_);
-    own_.last_write = own.last_write;
-    own_.worked_ms = own.worked_ms;
-  }
-  if (own.worked_ms == note_.worked_ms || (!is_due && has_noted_conflict_)) return;
-  note_.worked_ms = own.worked_ms;
+  const std::lock_guard lock(mutex_);
+  own_.last_write = own.last_write;
+  own_.worked_ms = own.worked_ms;
+}
+
+// Records that the cluster works now, so that a recovery elsewhere does not take it for lost.
+void Supervisor::NoteWork(const MemberView& view) {
+  const int64_t asked_ms = world_->WallMs();
+  const bool is_due = world_->SteadyMs() >= next_work_note_ms_;
+  const bool works = doubts_.wait() == Wait::kNone && !view.leader.none() && first_leader_ms_ &&
+                     world_->SteadyMs() - *first_leader_ms_ >= kWorkingAfterMs &&
+                     member_->ConfirmMajority();
+  NoteLastWrite(view, works ? asked_ms : 0);
+  const int64_t worked_ms = StandingAt(view).worked_ms;
+  if (worked_ms == note_.worked_ms || (!is_due && has_noted_conflict_)) return;
+  note_.worked_ms = worked_ms;
   next_work_note_ms_ = world_->SteadyMs() + kWorkNoteIntervalMs;
   SaveNote();
 }
@@ -321,17 +321,61 @@ void Supervisor::NoteWork(const MemberView& view) {
 void Supervisor::NoteContradiction(const MemberView& view) {
   if (std::exchange(contradictions_, view.contradictions) != view.contradictions) must_look_ = true;
   if (std::exchange(has_noted_contradiction_, view.is_contradicted) == view.is_contradicted) return;
-  LogIfFailed(view.is_contradicted
-                  ? datadir::WriteMarker(flags_.data_dir, datadir::kContradictedMarker, "\n", env_)
-                  : datadir::RemoveMarker(flags_.data_dir, datadir::kContradictedMarker, env_));
+  LogIfFailed(record_.Update(
+      [&view](StartRecord* record) { record->set_is_contradicted(view.is_contradicted); }));
 }
 
-Standing Supervisor::Answer(const std::optional<Standing>& asker) {
-  Standing own = StandingAt(member_->View());
-  if (!asker) return own;
+Peer Supervisor::Answer(const std::optional<Standing>& asker, const std::string& request_at) {
+  const Standing own = StandingAt(member_->View());
+  Peer answer{.standing = own};
+  desk_.Tell(request_at, &answer);
+  if (!asker) return answer;
   See(own, *asker);
-  own.nominee = takeover_.OnAsked(own, *asker);
-  return own;
+  if (!HoldsOtherHistory(own, *asker)) {
+    const std::lock_guard lock(mutex_);
+    if (asker->goes_on_alone) going_alone_ = {*asker, world_->SteadyMs()};
+  }
+  return answer;
+}
+
+Wait Supervisor::wait() const {
+  const std::lock_guard lock(mutex_);
+  return own_.wait;
+}
+
+std::vector<Notice> Supervisor::Notices() const {
+  std::vector<Notice> notices = rollbacks_.Notices();
+  if (const Wait reason = wait(); reason != Wait::kNone) {
+    notices.push_back({.fact = "this member serves no keys",
+                       .advice = DescribeWait(reason) + std::string("."),
+                       .is_problem = true,
+                       .waits = true});
+  }
+  return notices;
+}
+
+void Supervisor::WithholdIfDue() {
+  Standing own{.wait = doubts_.wait()};
+  rollbacks_.AddTo(&own);
+  if (std::exchange(withheld_, own.wait) != own.wait) member_->Withhold(own.wait);
+}
+
+void Supervisor::SetDoubts(Doubts doubts) {
+  doubts_ = std::move(doubts);
+  const Wait now = doubts_.wait();
+  {
+    const std::lock_guard lock(mutex_);
+    own_.wait = now;
+    own_.why = DescribeRivals(doubts_);
+  }
+  WithholdIfDue();
+  if (std::exchange(logged_wait_, now) != now) {
+    LogEvent(EventKind::kRepair, now == Wait::kNone ? LogLevel::kInfo : LogLevel::kError, "{}{}",
+             now == Wait::kNone ? "serving keys again" : "serving no keys: ", DescribeWait(now));
+  }
+  LogIfFailed(record_.Update([this](StartRecord* record) {
+    record->mutable_rivals()->Assign(doubts_.rivals.begin(), doubts_.rivals.end());
+  }));
 }
 
 void Supervisor::See(const Standing& own, const Standing& other) {
@@ -368,6 +412,8 @@ Urls Supervisor::UrlsToAsk(const MemberView& view) const {
   // A member that has just joined has no configuration yet.
   if (view.membership.voters.empty()) urls = started_.known_urls;
   AddUrls(UrlsOfOthers(recovered_.former.left_behind, self, flags_), {}, &urls);
+  AddUrls(UrlsOnlyInFlags({.member = self, .membership = view.membership}, flags_), {}, &urls);
+  for (const StartRecord::Rival& rival : doubts_.rivals) AddUrls({rival.peer_url()}, {}, &urls);
   return urls;
 }
 
@@ -391,13 +437,20 @@ std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& vi
   const Urls successor = UrlsOfSuccessor(view);
   has_asked_successor_ = has_asked_successor_ || !successor.empty();
   Questions questions{successor.empty() ? UrlsToAsk(view) : successor, StandingAt(view)};
-  questions.gives_way = [&] { return takeover_.is_due() || !UrlsOfSuccessor(view).empty(); };
+  // raftkvctl asks again and again while it waits for what this look would bring about.
+  const bool is_awaited = doubts_.wait() != Wait::kNone || !ForeignNodes().empty();
+  questions.gives_way = [&] {
+    return (desk_.is_due() && !is_awaited) || !UrlsOfSuccessor(view).empty();
+  };
   const size_t known = questions.urls.size();
   for (const Standing& node : ForeignNodes()) {
     AddUrls(node.peer_urls, flags_.peer_urls, &questions.urls);
   }
   StatusOr<std::vector<Peer>> peers = world_->Ask(questions);
-  if (!peers.ok()) return std::nullopt;
+  if (!peers.ok()) {
+    must_look_ = true;
+    return std::nullopt;
+  }
   for (const Peer& peer : *peers) {
     if (!peer.standing) continue;
     See(StandingAt(view), *peer.standing);
@@ -412,12 +465,18 @@ std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& vi
   }
   const std::vector<Standing> foreign = ForeignNodes();
   const int64_t now_ms = world_->SteadyMs();
-  next_look_ms_ = now_ms + (foreign.empty() && !view.is_contradicted ? kFormerLookIntervalMs
-                                                                     : kConflictLookIntervalMs);
+  if (!foreign.empty()) {
+    NoteWork(view);
+    has_noted_conflict_ = true;
+  }
+  const Standing own = StandingAt(member_->View());
+  SetDoubts(ReviseDoubts(doubts_, own, flags_, std::span(*peers).first(known)));
+  const bool is_calm = foreign.empty() && !view.is_contradicted;
+  if (doubts_.wait() == Wait::kNone)
+    next_look_ms_ = now_ms + (is_calm ? kFormerLookIntervalMs : kConflictLookIntervalMs);
+  else
+    next_look_ms_ = now_ms + kDoubtLookIntervalMs;
   if (foreign.empty()) return std::nullopt;
-  NoteWork(view);
-  has_noted_conflict_ = true;
-  const Standing own = StandingAt(view);
   // A recovered node at an address that was never a member's may be a copy that someone is trying
   // out. Only an operator's word takes this member there.
   for (size_t i = peers->size(); i > known; --i) {
@@ -440,9 +499,11 @@ std::optional<std::string> Supervisor::LeaveIfGivenUp(const Standing& own,
       Urls urls = started_.known_urls;
       AddUrls({peer.url}, {}, &urls);
       note_.may_be_given_up = true;
-      const bool is_noted = LogIfFailed(datadir::WriteMarker(
-          flags_.data_dir, datadir::kGivenIdMarker, Join(urls, "\n") + "\n", env_));
-      if (!is_noted || !SaveNote()) return std::nullopt;
+      const Status noted = record_.Update([&](StartRecord* record) {
+        record->mutable_known_urls()->Assign(urls.begin(), urls.end());
+        record->set_member_note(EncodeMemberNote(note_));
+      });
+      if (!LogIfFailed(noted)) return std::nullopt;
       return "an operator has given up this member's data, so that it joins " +
              DescribeHistory(peer.standing->history);
     }

@@ -1,4 +1,4 @@
-// Watches a running member for bad days: for damage of its data, for a request of `raftkvctl
+// Watches a running member for bad days: for damage of its data, for requests of `raftkvctl
 // recover`, and for nodes of other histories.
 //
 // Healing and recovering change who the member is, so only a start does them. This class prepares
@@ -16,21 +16,19 @@
 
 #include "start/rollback_guard.h"
 #include "start/starter.h"
-#include "start/takeover.h"
 
 namespace raftkv::start {
 
 class Supervisor {
  public:
-  // The arguments must outlive this object. `env` is as in store::EngineOptions.
-  Supervisor(const Started& started, RunningMember* member, Surroundings* world, rocksdb::Env* env);
+  // The arguments must outlive this object. Before the member takes calls, give it `started.doubts`.
+  Supervisor(const Started& started, RunningMember* member, Surroundings* world);
 
   // Returns the reason if the process must start again. One thread calls this and OnCleanStop.
   std::optional<std::string> Step();
   void OnCleanStop();
-  // Returns how long that thread waits before the next step. A site without a leader may be told to take
-  // over at any moment, and clients wait for that.
-  int64_t pause_ms() const { return may_take_over_ ? 100 : 500; }
+  // Returns how long that thread waits before the next step. On a bad day, clients wait for it.
+  int64_t pause_ms() const { return is_in_a_hurry_ ? 100 : 500; }
 
   // The rest is thread-safe, and only OnRemoved waits for the disk.
 
@@ -43,7 +41,10 @@ class Supervisor {
   // one of this member's.
   void OnRefusal() { must_look_ = true; }
   // Answers Surroundings::Ask.
-  Standing Answer(const std::optional<Standing>& asker);
+  Peer Answer(const std::optional<Standing>& asker, const std::string& request_at);
+  // Returns why the member serves no clients, if it has a reason of that kind.
+  Wait wait() const;
+  std::vector<Notice> Notices() const;
 
   // Returns the nodes of other histories that were seen in the last seconds.
   std::vector<Standing> ForeignNodes() const;
@@ -64,28 +65,40 @@ class Supervisor {
   bool SaveNote();
   void CompareClocks(const MemberView& view);
   void CompareCalendar();
+  void NoteLastWrite(const MemberView& view, int64_t worked_ms);
   void NoteWork(const MemberView& view);
   void NoteDamage(const MemberView& view);
   void NoteContradiction(const MemberView& view);
   void HealIfDue(const MemberView& view);
   std::optional<std::string> LookForOriginal(const MemberView& view);
-  std::optional<std::string> LookForRequest(const MemberView& view);
   std::optional<std::string> LookAtOtherHistories(const MemberView& view);
   std::optional<std::string> LeaveIfGivenUp(const Standing& own, std::span<const Peer> peers);
+  void WithholdIfDue();
+  void SetDoubts(Doubts doubts);
+
+  // These are in supervisor_requests.cc.
+  std::optional<std::string> ServeRequests(const MemberView& view);
+  StatusOr<std::string> Handle(const MemberView& view, const RecoverRequest& request,
+                               std::optional<std::string>* restart);
+  Urls UrlsToSurvey(const MemberView& view) const;
+  RecoverResponse MakeSurvey(const MemberView& view, const RecoverRequest& wish);
 
   const Started& started_;
   const Flags& flags_;
   const datadir::Recovered& recovered_;
   RunningMember* const member_;
   Surroundings* const world_;
-  rocksdb::Env* const env_;
+  datadir::StartRecordFile& record_;
+  Desk& desk_;
   const int64_t started_ms_;
   const NodeId fresh_id_;
   RollbackGuard rollbacks_;
-  Takeover takeover_;
 
   MemberNote note_;
-  bool may_take_over_ = false;
+  Doubts doubts_;
+  Wait withheld_ = doubts_.wait();
+  Wait logged_wait_ = Wait::kNone;
+  bool is_in_a_hurry_ = false;
   bool has_asked_successor_ = false;
   bool has_noted_damage_ = false;
   bool has_noted_soundness_ = false;
@@ -109,6 +122,7 @@ class Supervisor {
   mutable std::mutex mutex_;
   Standing own_;                             // what is not in the view
   std::map<std::string, Sighting> foreign_;  // by first peer URL
+  std::optional<Sighting> going_alone_;
 };
 
 }  // namespace raftkv::start

@@ -1,4 +1,4 @@
-// Gives the code in this folder its network, clocks and random numbers. raftkvd and the simulator each
+// Gives the code in this folder its network, backup, clocks and random numbers. raftkvd and the simulator each
 // implement it.
 #pragma once
 
@@ -26,6 +26,8 @@ struct Questions {
   bool is_urgent = false;
   // Is called now and then while responses are missing. If it returns true, Ask may fail at once.
   std::function<bool()> gives_way = nullptr;
+  // If set, tells the others that this node has a request for them, and at which URL (desk.h).
+  std::string request_at = {};
 };
 
 struct HealCall {
@@ -45,6 +47,13 @@ class Surroundings {
   // Asks the leader that `cluster` has named to put a new member in this node's place. Returns
   // kUnavailable if a later try may succeed.
   virtual Status AskToHeal(const Peer& cluster, const HealCall& call) = 0;
+
+  // These two work like backup::ReadOtherOutlines and backup::ReadAllEnds, but give up after a while.
+  // `may_create` makes a directory that is missing.
+  virtual StatusOr<std::vector<backup::Series>> ListBackups(int64_t patience_ms,
+                                                            bool may_create) = 0;
+  virtual StatusOr<std::vector<backup::Series>> ReadBackupEnds(ClusterId cluster,
+                                                               int64_t patience_ms) = 0;
 
   virtual int64_t WallMs() = 0;
   virtual int64_t SteadyMs() = 0;

@@ -45,7 +45,7 @@ sys/stat.h sys/statvfs.h sys/time.h sys/types.h sys/uio.h sys/un.h sys/wait.h un
 netinet/tcp.h arpa/inet.h stdio.h sys/prctl.h sys/utsname.h termios.h malloc.h
 """.split())
 
-MESSAGES = r"(auth|kv|revisions|rights|rpc|rules)\.pb\.h"
+MESSAGES = r"(auth|kv|revisions|rights|rpc|rules|start)\.pb\.h"
 ANYTHING = r".*"
 
 
@@ -136,8 +136,8 @@ LAYERS = {
                      ANYTHING),
     "powercut": Layer([], ANYTHING),
     "tools/client": Layer(["tools/client", "tools/support", "tls", "common"], ANYTHING, ANYTHING),
-    "tools": Layer(["tools/*", "check", "decode", "tls", "raft", "wal", "datadir", "replay", "backup/*", "etcd", *STORE],
-                   ANYTHING, ANYTHING),
+    "tools": Layer(["tools/*", "check", "decode", "tls", "raft", "wal", "datadir", "start", "replay", "backup/*", "etcd",
+                    *STORE], ANYTHING, ANYTHING),
 }
 
 INCLUDE = re.compile(r"\s*#\s*include\s*(.*)")

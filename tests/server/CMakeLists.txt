@@ -1,5 +1,5 @@
 raftkv_test(server_test
-  SOURCES app_test.cc node_api_test.cc connection_acceptor_test.cc descriptors_test.cc header_guard_test.cc raft_loop_test.cc raft_loop_config_test.cc config/options_test.cc peer/peer_codec_test.cc reflection_service_test.cc peer/transport_test.cc marker_file_test.cc join_test.cc
+  SOURCES app_test.cc node_api_test.cc connection_acceptor_test.cc descriptors_test.cc header_guard_test.cc raft_loop_test.cc raft_loop_config_test.cc config/options_test.cc peer/peer_codec_test.cc reflection_service_test.cc peer/transport_test.cc small_file_test.cc join_test.cc
           disk_space_test.cc method_server_test.cc read_lanes_test.cc
           upkeep/upkeep_test.cc replica/member_rules_test.cc upkeep/replica_check_test.cc upkeep/session_limits_request_test.cc
           lease/lease_keeper_test.cc lease/lease_relay_test.cc peer/link_pulse_test.cc

@@ -9,13 +9,17 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <chrono>
 #include <filesystem>
 #include <fstream>
 #include <functional>
 #include <future>
 #include <iterator>
 #include <map>
+#include <stop_token>
+#include <thread>
 
+#include "datadir/start_record.h"
 #include "rpc.grpc.pb.h"
 #include "server/directory_fixture.h"
 #include "server/parse_flags.h"
@@ -135,6 +139,31 @@ class AppTest : public DirectoryFixture {
     }
   }
 
+  // The start must go on until it is interrupted, and meanwhile give clients the reason.
+  void ExpectWaits(const std::string& part) const {
+    for (int attempt = 1; attempt <= 2; ++attempt) {
+      const ServerOptions options = Options();
+      std::stop_source stop;
+      const auto app = std::make_unique<App>(options, nullptr, stop.get_token());
+      const std::jthread client([&] {
+        const auto stub = etcdserverpb::KV::NewStub(grpc::CreateChannel(
+            options.listen_client_urls[0].HostPort(), grpc::InsecureChannelCredentials()));
+        grpc::ClientContext context;
+        context.set_wait_for_ready(true);
+        context.set_deadline(std::chrono::system_clock::now() + std::chrono::seconds(30));
+        etcdserverpb::RangeRequest request;
+        request.set_key("k");
+        etcdserverpb::RangeResponse response;
+        const grpc::Status read = stub->Range(&context, request, &response);
+        EXPECT_EQ(read.error_code(), grpc::StatusCode::UNAVAILABLE);
+        EXPECT_NE(read.error_message().find(part), std::string::npos) << read.error_message();
+        stop.request_stop();
+      });
+      const Status status = app->Start();
+      EXPECT_EQ(status.code(), Code::kCancelled) << status;
+    }
+  }
+
   std::unique_ptr<store::Engine> OpenEngine() const {
     store::EngineOptions options;
     options.path = data() + "/db";
@@ -208,7 +237,7 @@ TEST_F(AppTest, AFlippedLengthInTheManifestIsRefused) {
 TEST_F(AppTest, ADeletedDatabaseIsNotStartedEmpty) {
   ASSERT_TRUE(RunOnce().ok());
   fs::rename(data() + "/db", dir_ + "/elsewhere");
-  ExpectRefused("its database (db) is gone");
+  ExpectWaits("data is gone");
   EXPECT_FALSE(fs::exists(data() + "/db"));
   fs::rename(dir_ + "/elsewhere", data() + "/db");
   EXPECT_TRUE(RunOnce().ok());
@@ -270,11 +299,14 @@ TEST_F(AppTest, AStartRemovesItsOwnCheckpointsAndNothingElse) {
 
 TEST_F(AppTest, ARemovedMembersDirectorySaysSoWhateverIsLeftOfIt) {
   ASSERT_TRUE(RunOnce().ok());
-  WriteFile(data() + "/removed", "its removal is committed\n");
+  datadir::StartRecord record = datadir::ReadStartRecord(data()).value();
+  record.set_removal("its removal is committed");
+  ASSERT_TRUE(datadir::WriteStartRecord(data(), record, nullptr).ok());
   ExpectRefused("was removed from its cluster");
   fs::remove_all(data() + "/db");
   ExpectRefused("run raftkvctl member add");
-  fs::remove(data() + "/member");
+  record.clear_name();
+  ASSERT_TRUE(datadir::WriteStartRecord(data(), record, nullptr).ok());
   ExpectRefused("run raftkvctl member add");
 }
 

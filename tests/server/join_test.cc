@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "server/peer/recovery_calls.h"
+#include "server/peer/standing_codec.h"
 #include "server/peer_node.h"
 #include "start/decide.h"
 #include "start/rules.h"
@@ -88,7 +89,7 @@ StatusOr<JoinedCluster> AskToJoin(const std::vector<Url>& ask, const std::stop_t
   for (const Url& url : ask)
     start::AddUrls({url.ToString()}, facts.flags.peer_urls, &questions.urls);
   const MemberIdentity identity;
-  RAFTKV_ASSIGN_OR_RETURN(facts.peers, RecoveryCalls(identity, {}, {}, stop).Ask(questions));
+  RAFTKV_ASSIGN_OR_RETURN(facts.peers, RecoveryCalls(identity, {}, {}, {}, stop).Ask(questions));
   const start::Decision decision = start::Decide(facts);
   if (decision.action != start::Action::kJoin) return Status(decision.code, decision.why);
   const start::Peer& peer = facts.peers->at(decision.peer);

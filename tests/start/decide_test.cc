@@ -95,6 +95,15 @@ Peer Other(uint64_t number, const std::string& kind) {
 
 backup::LostBackup Backup() { return {{"series"}, HistoryId(5), {"u1", "u2", "u3"}, "version"}; }
 
+backup::Series SeriesAt(std::set<std::string> urls, std::set<std::string> removed = {}) {
+  return {.name = "series",
+          .cluster = ClusterId(7),
+          .label = {.history = Founded(50),
+                    .peer_urls = std::move(urls),
+                    .removed_urls = std::move(removed)},
+          .has_label = true};
+}
+
 // Makes the offer that the decision asks for, if any.
 Decision DecideAfterOffer(Facts facts) {
   if (const Decision first = Decide(facts); first.action == Action::kOffer)
@@ -105,15 +114,18 @@ Decision DecideAfterOffer(Facts facts) {
 Facts Make(const std::string& directory, const std::string& flags, const std::string& others) {
   Facts facts{{"n1", "dir", {"u1"}, ClusterId(7), NodeId(1), Three()}, Directory(directory)};
   facts.peers = {Other(2, others), Other(3, others)};
-  facts.backups = std::vector<std::string>();
+  facts.backups = std::vector<backup::Series>();
   for (const std::string& word : Words(flags)) {
     if (word == "auto") facts.flags.state = InitialState::kAuto;
     if (word == "existing") facts.flags.state = InitialState::kExisting;
     if (word == "heal") facts.flags.heals = true;
     if (word == "force") facts.flags.forces_new_cluster = true;
-    if (word == "recover") facts.directory.recover_request.emplace();
+    if (word == "recover") facts.directory.record.mutable_go_on_alone();
     if (word == "late") facts.waited_ms = kMajorityPatienceMs;
-    if (word == "backup") facts.backups = std::vector<std::string>{"history 1"};
+    if (word == "backup" || word == "unlistable" || word == "restore")
+      facts.flags.backup_place = "b";
+    if (word == "backup") facts.backups = std::vector{SeriesAt({"u1", "u2", "u3"})};
+    if (word == "begin-empty") facts.choice.emplace().set_kind(RecoverRequest::BEGIN_EMPTY);
     if (word == "unlistable") facts.backups = Status(Code::kIoError, "it is down");
     if (word == "restore") {
       facts.flags.restore = {.if_empty = true, .backup_lag_ms = 10'000};
@@ -142,29 +154,32 @@ struct Row {
 // clang-format off
 constexpr char kColumns[] =         "silent empty  minority ours    awaits  stranger twin   twin-awaits twin-told recovered offers";
 constexpr Row kRows[] = {
-    {"empty",    "",                "wait   found  refuse   refuse  join    refuse   refuse join        join      wait      wait"},
-    {"empty",    "backup",          "wait   found  refuse   refuse  join    refuse   refuse join        join      wait      wait"},
-    {"empty",    "heal",            "wait   found  wait     heal    join    refuse   heal   join        join      heal      wait"},
-    {"empty",    "existing",        "wait   wait   wait     refuse  join    refuse   refuse join        join      refuse    wait"},
-    {"empty",    "existing late",   "refuse refuse refuse   refuse  join    refuse   refuse join        join      refuse    refuse"},
-    {"empty",    "auto late",       "wait   found  wait     refuse  join    wait     refuse join        join      wait      wait"},
+    {"empty",    "",                "wait   found  wait     wait    join    wait     wait   join        join      wait      wait"},
+    {"empty",    "backup",          "wait   wait   wait     wait    join    wait     wait   join        join      wait      wait"},
+    {"empty",    "unlistable",      "wait   found  wait     wait    join    wait     wait   join        join      wait      wait"},
+    {"empty",    "backup begin-empty",
+                                    "wait   found  wait     wait    join    wait     wait   join        join      wait      wait"},
+    {"empty",    "heal",            "wait   found  wait     heal    join    wait     heal   join        join      heal      wait"},
+    {"empty",    "existing",        "wait   wait   wait     wait    join    refuse   wait   join        join      refuse    wait"},
+    {"empty",    "existing late",   "refuse refuse refuse   wait    join    refuse   wait   join        join      refuse    refuse"},
+    {"empty",    "auto late",       "wait   found  wait     wait    join    wait     wait   join        join      wait      wait"},
     {"empty",    "auto heal backup","wait   wait   wait     heal    join    wait     heal   join        join      heal      wait"},
-    {"empty",    "auto unlistable", "wait   wait   wait     refuse  join    wait     refuse join        join      wait      wait"},
+    {"empty",    "auto unlistable", "wait   wait   wait     wait    join    wait     wait   join        join      wait      wait"},
     {"empty",    "force",           "refuse refuse refuse   refuse  refuse  refuse   refuse refuse      refuse    refuse    refuse"},
     {"empty",    "restore",
-                                    "wait   found  refuse   refuse  join    refuse   refuse join        join      wait      wait"},
+                                    "wait   found  wait     wait    join    wait     wait   join        join      wait      wait"},
     {"empty",    "restore unlistable",
-                                    "wait   wait   refuse   refuse  join    refuse   refuse join        join      wait      wait"},
+                                    "wait   wait   wait     wait    join    wait     wait   join        join      wait      wait"},
     {"empty",    "restore heal backup",
-                                    "wait   read   wait     heal    join    refuse   heal   join        join      heal      read"},
+                                    "wait   read   wait     heal    join    wait     heal   join        join      heal      read"},
     {"empty",    "restore auto heal backup read",
                                     "wait   wait   wait     heal    join    wait     heal   join        join      heal      restore"},
     {"empty",    "restore existing",
-                                    "wait   wait   wait     refuse  join    refuse   refuse join        join      refuse    wait"},
+                                    "wait   wait   wait     wait    join    refuse   wait   join        join      refuse    wait"},
     {"empty",    "restore existing backup read",
-                                    "wait   wait   wait     refuse  join    refuse   refuse join        join      refuse    restore"},
-    {"lost",     "",                "refuse refuse refuse   refuse  join    refuse   refuse join        join      refuse    refuse"},
-    {"lost",     "heal",            "wait   wait   wait     heal    join    refuse   heal   join        join      heal      wait"},
+                                    "wait   wait   wait     wait    join    refuse   wait   join        join      refuse    restore"},
+    {"lost",     "",                "wait   wait   wait     wait    join    wait     wait   join        join      wait      wait"},
+    {"lost",     "heal",            "wait   wait   wait     heal    join    wait     heal   join        join      heal      wait"},
     {"broken",   "",                "refuse refuse refuse   refuse  join    refuse   refuse refuse      join      refuse    refuse"},
     {"broken",   "heal",            "wait   wait   wait     heal    join    refuse   wait   wait        join      heal      wait"},
     {"broken",   "heal late",       "refuse refuse refuse   heal    join    refuse   wait   wait        join      heal      refuse"},
@@ -176,7 +191,7 @@ constexpr Row kRows[] = {
     {"given-up", "",                "open   open   open     open    open    open     open   open        join      open      open"},
     {"removed",  "",                "refuse refuse refuse   refuse  join    refuse   refuse join        join      refuse    refuse"},
     {"removed",  "auto late",       "wait   wait   wait     wait    join    wait     wait   join        join      wait      wait"},
-    {"left-out", "",                "refuse refuse refuse   open    open    open     refuse refuse      join      refuse    refuse"},
+    {"left-out", "",                "wait   wait   wait     open    open    open     wait   wait        join      heal      wait"},
     {"left-out", "auto heal late",  "wait   wait   wait     open    open    open     wait   wait        join      heal      wait"},
     {"went-on",  "heal",            "wait   wait   wait     open    open    open     wait   wait        join      open      wait"},
     {"etcd",     "heal",            "convert convert convert convert convert convert convert convert    convert   convert   convert"},
@@ -223,7 +238,8 @@ void CheckRules(const std::string& directory, const std::string& flags, const st
   if (action == Action::kRestore)
     is_allowed &= directory == "empty" && second == "offers" && third == "offers";
   if (action == Action::kOpen || action == Action::kForce) is_allowed &= facts.directory.opens();
-  if (action == Action::kHeal) is_allowed &= facts.flags.heals;
+  if (action == Action::kHeal)
+    is_allowed &= facts.flags.heals || facts.directory.removal == Removal::kLeftOut;
   if ((action == Action::kHeal || action == Action::kJoin) && facts.directory.has_data() &&
       directory != "removed") {
     const std::string& target = decision.peer == 0 ? second : third;
@@ -331,6 +347,29 @@ TEST(Decide, MembersThatOnlyTheBackupKnowsMayHaveData) {
   EXPECT_EQ(Decided(facts), "read");
   facts.peers = {Other(2, "offers"), Other(3, "offers"), Other(4, "minority")};
   EXPECT_THAT(DecideAfterOffer(facts).why, HasSubstr("u4 has data"));
+}
+
+TEST(Decide, ARestoreTakesTheMembersInTheBackupIfItShowsThatTheFlagsAreOutOfDate) {
+  Facts facts = Make("empty", "backup", "silent");
+  facts.backups = std::vector{SeriesAt({"u1", "u2", "u3", "u4"}, /*removed=*/{"u2"})};
+  Peer third{.url = "u3", .waiting = Waiting{"n3", {"u3"}}};
+  facts.peers = {Other(2, "silent"), third, Other(4, "silent")};
+  EXPECT_THAT(DecideAfterOffer(facts).why, HasSubstr("also had members at u4"));
+  facts.peers = {Other(2, "silent"), third, {.url = "u4", .waiting = Waiting{"n4", {"u4"}}}};
+  EXPECT_EQ(
+      Decide(facts).members,
+      (std::vector<ClusterMember>{{{}, "n1", {"u1"}}, {{}, "n3", {"u3"}}, {{}, "n4", {"u4"}}}));
+  // A listed machine that the backup has never known is meant to be a member.
+  facts.backups = std::vector{SeriesAt({"u1", "u3", "u4"})};
+  EXPECT_THAT(DecideAfterOffer(facts).why, HasSubstr("waiting for n2"));
+}
+
+TEST(Decide, ATakeoverIsDeclinedIfAStandbyHasGoneSilentSinceItWasShown) {
+  Facts facts = Make("sound", "recover", "silent");
+  facts.directory.record.mutable_go_on_alone()->add_peer_urls("u2");
+  EXPECT_EQ(Decided(facts), "decline");
+  facts.peers = {Other(2, "minority")};
+  EXPECT_EQ(Decided(facts), "force");
 }
 
 TEST(Decide, AnEmptyNodeDoesNotChooseBetweenTwoClusters) {

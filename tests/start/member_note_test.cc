@@ -79,10 +79,9 @@ TEST_F(LastWriteTest, ALaterClockNoteDatesOnlyTheWritesAfterIt) {
 
 TEST_F(LastWriteTest, ACalendarThatIsBehindDoesNotMakeAWriteSeemOlder) {
   ApplyPut();
-  const std::string folder = dir_.Sub("db");
-  ASSERT_TRUE(
-      WriteMemberNote(folder, {.clock_ahead_ms = 0, .ahead_of_stamps_ms = -20}, nullptr).ok());
-  const MemberNote note = ReadMemberNote(folder, nullptr).value_or(MemberNote());
+  const MemberNote note =
+      DecodeMemberNote(EncodeMemberNote({.clock_ahead_ms = 0, .ahead_of_stamps_ms = -20}))
+          .value_or(MemberNote());
   EXPECT_EQ(OffsetWith({Noting(-600'000, 0)}, note), -20);
   EXPECT_EQ(OffsetWith({Noting(1000, 0)}, note), 1000);
 }

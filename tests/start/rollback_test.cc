@@ -19,11 +19,12 @@ Membership ThreeVoters() {
   return members;
 }
 
-Step StepFor(Rollback own, Rollback second, Rollback third, bool has_successor = false) {
+Step StepFor(Rollback own, Rollback second, Rollback third, bool has_successor = false,
+             bool restores_unasked = true) {
   const std::vector<Peer> peers{{.url = UrlOfMember(2), .without_data = second},
                                 {.url = UrlOfMember(3), .without_data = third}};
   return DecideRollback({.member = NodeId(1), .rollback = own}, ThreeVoters(),
-                        {.has_successor = has_successor}, peers)
+                        {.has_successor = has_successor}, peers, restores_unasked)
       .action;
 }
 
@@ -36,6 +37,15 @@ TEST(RollbackTest, OnlyAllMembersTogetherSetTheirDataAside) {
   EXPECT_EQ(StepFor(kBehind, kBehind, kConflict), Step::kWait);
   EXPECT_EQ(StepFor(kBehind, kBehind, kEmpty), Step::kRestore);
   EXPECT_EQ(StepFor(kBehind, kSetAside, kSetAside), Step::kRestore);
+}
+
+TEST(RollbackTest, WithoutTheFlagOnlyAnOperatorHasThemRestore) {
+  using enum Rollback;
+  EXPECT_EQ(StepFor(kBehind, kBehind, kBehind, false, /*restores_unasked=*/false), Step::kWait);
+  EXPECT_EQ(StepFor(kBehind, kRejected, kBehind, false, /*restores_unasked=*/false),
+            Step::kRestore);
+  EXPECT_EQ(StepFor(kBehind, kSetAside, kBehind, false, /*restores_unasked=*/false),
+            Step::kRestore);
 }
 
 TEST(RollbackTest, AChoiceAtOneMemberReachesAll) {

@@ -56,6 +56,7 @@ enum class Reason : uint8_t {
   kBadBackupFile,    // a file of a continuous backup can't be used, and the message names it
   kOtherKey,         // such a file fits none of the keys, or is in the clear though a key is set
   kArchivedFile,     // such a file must first be fetched from the store's archive
+  kWaits,            // the node's data may be old, missing or split
   kTooOld,           // another node runs a version that can't share a cluster with this one
 
   // About this node's membership.

@@ -47,7 +47,9 @@ constexpr WireText kWireTexts[] = {
     {Reason::kTooManyDeletes, "raftkv: this would delete more than"},
     {Reason::kApplied, "raftkv: the write was applied once"},
     {Reason::kMemberStuck, "raftkv: this member is stuck"},
+    {Reason::kWaits, "raftkv: no data is served, because "},
     {Reason::kMemberStuck, "there is no connection available"},  // in response to a write
+    {Reason::kWaits, "raftkv: no data is served, because "},
     {Reason::kQuotaExceeded, "raftkv: quota exceeded"},
     {Reason::kNoSpace, "etcdserver: mvcc: database space exceeded"},
     {Reason::kNoMemory, "raftkv: this member's memory limit has no room for more"},

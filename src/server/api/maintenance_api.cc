@@ -195,6 +195,7 @@ raftkv::Status MaintenanceApi::SendBackup(const etcdserverpb::SnapshotRequest& r
             "raftkv: this member has lost writes that it had acknowledged, and has not fetched "
             "them again; take the backup from another member"};
   }
+  RAFTKV_RETURN_IF_ERROR(parts_.path->CheckNotWithheld());
   etcdserverpb::SnapshotResponse response;
   response.set_version(StorageVersion(parts_.etcd_version));
   response.set_resumable(request.resumable() && !request.etcd_format());

@@ -45,6 +45,7 @@ class NodeApi {
   }
 
   const RequestPath& path() const { return clients_.path; }
+  RequestPath& path() { return clients_.path; }
   ActivityApi& activity() { return activity_; }
   ActivityRecorder& recorder() { return clients_.recorder; }
   QuotaGuard& quotas() { return clients_.quotas; }

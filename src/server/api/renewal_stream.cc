@@ -244,6 +244,7 @@ void LeaseApi::LookForLeader() {
 // A renewal needs no disk, unless the user's rights to the lease's keys must be checked. The lease
 // thread can hang too, if it was loading the leases as a new leader.
 Status LeaseApi::CheckRenewalsWork() const {
+  RAFTKV_RETURN_IF_ERROR(parts_.path->CheckNotWithheld());
   const Health health = parts_.path->health();
   if (!health.is_stuck()) return Status::Ok();
   const bool cannot_check_rights =

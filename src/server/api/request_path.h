@@ -21,6 +21,7 @@
 #include "server/api/read_lanes.h"
 #include "server/api/request_context.h"
 #include "server/loop/raft_access.h"
+#include "start/wait.h"
 #include "store/kv_store.h"
 #include "store/records/apply_result.h"
 #include "store/records/command.h"
@@ -63,10 +64,16 @@ class RequestPath {
   // These return the error for a request that the raised alarms forbid, or OK. As in etcd, one corrupt
   // member stops all changes of the data. Unlike in etcd, that member serves no reads either.
   Status CheckWritable() const {
-    return store_->raised_alarms().corrupt ? ErrCorrupt() : Status::Ok();
+    return store_->raised_alarms().corrupt ? ErrCorrupt() : CheckNotWithheld();
   }
   Status CheckReadable() const {
-    return store_->raised_alarms().self_corrupt ? ErrCorrupt() : Status::Ok();
+    return store_->raised_alarms().self_corrupt ? ErrCorrupt() : CheckNotWithheld();
+  }
+  // Makes both fail, while the member has reason to think its cluster split (start/decide_doubt.h).
+  void Withhold(start::Wait reason) { withheld_ = reason; }
+  Status CheckNotWithheld() const {
+    const start::Wait reason = withheld_.load(std::memory_order_relaxed);
+    return reason == start::Wait::kNone ? Status::Ok() : start::ErrWaits(reason);
   }
   bool lacks_space() const { return store_->raised_alarms().no_space; }
 
@@ -159,6 +166,7 @@ class RequestPath {
   // Ids must be unique among the requests that wait at the same time, over all nodes and restarts.
   // Counting from 64 random bits makes a collision as unlikely as a checksum's.
   std::atomic<uint64_t> next_request_id_;
+  std::atomic<start::Wait> withheld_{start::Wait::kNone};
 };
 
 template <typename Result, typename Request, typename Write>

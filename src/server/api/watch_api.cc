@@ -74,7 +74,8 @@ WatchApi::WatchApi(const Parts& parts, const WatchHubOptions& options,
              .close_unservable_streams = [this] { CloseUnservableStreams(); }}) {}
 
 void WatchApi::Watch(StreamCall* call) {
-  Status status = parts_.path->CheckVoting();
+  Status status = parts_.path->CheckNotWithheld();
+  if (status.ok()) status = parts_.path->CheckVoting();
   // Not "no leader": etcd's client gives a watch up after that, but tries another member after this.
   if (const Health health = parts_.path->health(); status.ok() && health.is_stuck()) {
     status = ErrorFor(health);

@@ -20,8 +20,8 @@ SeenSeries ContinuousBackup::ReadSeenSeries() const {
   const wal::RecoveredLog& log = member_->data().recovered.log;
   const backup::Site at_start(log.configs.empty() ? log.membership : log.configs.back().membership,
                               member_->id(), OwnUrls());
-  return {member_->identity().data_dir, place_.name(), backup::AddressOf(OwnUrls().front()),
-          at_start.has_moved, member_->engine()->env()};
+  return {guard_->record(), place_.name(), backup::AddressOf(OwnUrls().front()),
+          at_start.has_moved};
 }
 
 backup::Site ContinuousBackup::site() const {

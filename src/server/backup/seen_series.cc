@@ -4,16 +4,12 @@
 #include <utility>
 
 #include "common/log.h"
-#include "datadir/markers.h"
 
 namespace raftkv::server {
 
-SeenSeries::SeenSeries(std::string data_dir, const std::string& place, const std::string& address,
-                       bool has_moved, rocksdb::Env* env)
-    : data_dir_(std::move(data_dir)),
-      place_(place + " from " + address),
-      env_(env),
-      text_(datadir::ReadMarker(data_dir_, datadir::kBackedUpMarker, env).value_or("")) {
+SeenSeries::SeenSeries(datadir::StartRecordFile* record, const std::string& place,
+                       const std::string& address, bool has_moved)
+    : record_(record), place_(place + " from " + address), text_(record->Get().seen_series()) {
   const size_t older = text_.find(" " + place + "\n");
   if (older == std::string::npos || has_moved) return;
   text_.replace(older + 1, place.size(), place_);
@@ -42,7 +38,8 @@ void SeenSeries::Add(HistoryId history, const std::string& series) {
   names.insert(series);
   text_ = Heading(history);
   for (const std::string& name : names) text_ += name + "\n";
-  const Status written = datadir::WriteMarker(data_dir_, datadir::kBackedUpMarker, text_, env_);
+  const Status written =
+      record_->Update([this](datadir::StartRecord* record) { record->set_seen_series(text_); });
   if (!written.ok()) LogWarning("can't note where the backup is: {}", written.message());
 }
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "common/ids/cluster_history.h"
-#include "datadir/marker_files.h"
+#include "datadir/start_record.h"
 
 namespace raftkv::server {
 
@@ -15,8 +15,8 @@ namespace raftkv::server {
 class SeenSeries {
  public:
   // Older versions noted no address. Their list counts unless the member `has_moved`.
-  SeenSeries(std::string data_dir, const std::string& place, const std::string& address,
-             bool has_moved, rocksdb::Env* env);
+  SeenSeries(datadir::StartRecordFile* record, const std::string& place, const std::string& address,
+             bool has_moved);
 
   std::set<std::string> Of(HistoryId history) const;
   // May wait for the disk.
@@ -25,10 +25,9 @@ class SeenSeries {
  private:
   std::string Heading(HistoryId history) const;
 
-  const std::string data_dir_;
+  datadir::StartRecordFile* const record_;
   const std::string place_;  // with the address
-  rocksdb::Env* const env_;
-  std::string text_;  // of the file: the heading, and a line for each series
+  std::string text_;         // in the record: the heading, and a line for each series
   bool is_stored_ = true;
 };
 

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "datadir/markers.h"
+#include "datadir/file_names.h"
 
 namespace raftkv::server {
 namespace {

@@ -96,6 +96,7 @@ Response::ServingStatus HealthService::StatusOf(const std::string& service) cons
 
 void HealthService::SetServing(bool serving) {
   std::lock_guard lock(mutex_);
+  if (serving_ == serving) return;
   serving_ = serving;
   for (Watcher* const watcher : watchers_) watcher->Tell();
 }

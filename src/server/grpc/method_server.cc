@@ -246,6 +246,8 @@ void MethodServer::Incoming::OnHeaders() {
   has_begun_ = true;
   if (fields_.has_malformed_timeout)
     return Finish(rpc::kInternalCode, "malformed grpc-timeout: it is a number and one of HMSmun");
+  if (method_ == nullptr && server_->refusal_of_others_)
+    return FinishStream(server_->refusal_of_others_(unknown_path_), this);
   if (method_ == nullptr) return Finish(rpc::kUnimplementedCode, "unknown method " + unknown_path_);
   if (method_->kind == CallClass::kRenewal) connection()->Favor();
   if (!IsFrequent(method_->kind)) NoteIfOperator(*caller_, *method_);

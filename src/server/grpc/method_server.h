@@ -29,6 +29,11 @@ class MethodServer {
                std::chrono::milliseconds stall_max = kStallMax, size_t connections_max = 0,
                BufferRoom* room = nullptr);
 
+  // Gives the error for each call that is not among the methods. Call it before Take.
+  void RefuseOthersWith(std::function<Status(std::string_view path)> refusal) {
+    refusal_of_others_ = std::move(refusal);
+  }
+
   // Forward to the functions of the same name in rpc::Server.
   void Take(rpc::Accepted accepted) { server_.Take(std::move(accepted)); }
   size_t connections() { return server_.connections(); }
@@ -48,8 +53,9 @@ class MethodServer {
   const TakePlainRequest take_plain_;
   const std::chrono::milliseconds stall_max_;
   std::unordered_map<std::string_view, const Method*> methods_;  // by path
-  RecentLogins recent_logins_;                                   // for the loop's thread
-  WorkerPool chunk_readers_{2, "chunk-reader"};                  // for DeferredSender
+  std::function<Status(std::string_view path)> refusal_of_others_;
+  RecentLogins recent_logins_;                   // for the loop's thread
+  WorkerPool chunk_readers_{2, "chunk-reader"};  // for DeferredSender
   rpc::Server server_;
 };
 

@@ -48,7 +48,7 @@ std::string_view Explain(HealthCause cause) { return kCauseWords[static_cast<siz
 std::string AdviceFor(Health health) {
   if (health.state == HealthState::kOk) return "";
   if (health.cause == HealthCause::kOtherHistory)
-    return "raftkvctl doctor, at a member that serves, shows how to keep either.";
+    return "Run raftkvctl recover on its machine to choose which to keep.";
   if (health.cause == HealthCause::kLoopHangs) return "Check its disk, memory and processors.";
   return std::string(kStateWords[static_cast<size_t>(health.state)].text) +
          (health.blames_link()

@@ -103,6 +103,7 @@ void AddCheckRoutes(httplib::Server* server, const std::string& path,
 
 // Returns the reason that etcd's /health gives, or "" if the node is healthy.
 std::string WhyUnhealthy(const httplib::Request& request, NodeApi* api) {
+  if (const Status served = api->path().CheckNotWithheld(); !served.ok()) return served.message();
   if (!api->path().CheckWritable().ok() && !IsExcluded(request, "CORRUPT")) return "ALARM CORRUPT";
   if (api->path().lacks_space() && !IsExcluded(request, "NOSPACE")) return "ALARM NOSPACE";
   if (request.get_param_value("serializable") == "true") return "";

@@ -62,6 +62,11 @@ class HttpHandler {
   // Returns the error for a request beyond the limit of its kind, or one that has waited too long.
   virtual HttpRefusal TooMany(HttpWait wait) const = 0;
 
+  // Returns the error for a gRPC call at the server's own ports.
+  virtual Status RefusalOfCall(std::string_view path) const {
+    return {Code::kUnimplemented, "unknown method " + std::string(path)};
+  }
+
   // Returns the body that tells a client why its request was refused.
   virtual std::string RefusalBody(const HttpRequest& head, const HttpRefusal& refusal) const = 0;
 

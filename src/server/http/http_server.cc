@@ -32,6 +32,7 @@ StatusOr<std::vector<int>> HttpServer::Listen(const std::vector<Url>& urls) {
   port.http2 = std::make_unique<MethodServer>(
       no_methods_, &resources_.loop, /*message_bytes_max=*/0, TakeHttp2(), MethodServer::kStallMax,
       resources_.limits.connections / 2, &http2_buffers_);
+  port.http2->RefuseOthersWith(std::bind_front(&HttpHandler::RefusalOfCall, resources_.handler));
   port.acceptor->ExpectNoGrpc();
   port.acceptor->SetHttp(std::bind_front(&HttpServer::Take, this),
                          std::bind_front(&MethodServer::Take, port.http2.get()));

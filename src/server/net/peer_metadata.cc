@@ -4,7 +4,7 @@
 
 #include "common/errors/wire_texts.h"
 #include "common/log.h"
-#include "datadir/markers.h"
+#include "datadir/start_record.h"
 #include "store/records/command.h"
 
 namespace raftkv::server {
@@ -53,8 +53,7 @@ grpc::Status RemovedRefusal(NodeId id) {
 
 grpc::Status LeftOutRefusal() {
   return {grpc::StatusCode::PERMISSION_DENIED,
-          fmt::format("{}: {}; start it with --heal to join the recovered cluster", kRemovedMessage,
-                      datadir::kLeftOutNote)};
+          fmt::format("{}: {}", kRemovedMessage, datadir::kLeftOutNote)};
 }
 
 Status FromPeerStatus(const grpc::Status& status, const std::string& what) {

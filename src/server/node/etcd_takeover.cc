@@ -15,9 +15,9 @@
 #include "common/machine/memory_plan.h"
 #include "common/random_id.h"
 #include "common/stop.h"
-#include "datadir/markers.h"
 #include "datadir/member_roles.h"
 #include "datadir/new_directory.h"
+#include "datadir/start_record.h"
 #include "etcd/convert.h"
 #include "etcd/file_stamps.h"
 #include "etcd/origin.h"
@@ -340,8 +340,7 @@ StatusOr<bool> LookForEtcdData(MemberIdentity* identity) {
   if (Exists(datadir::DatabasePath(given)) && !Exists(given + "/" + etcd::kOriginFile))
     return false;
   const std::string own = OwnFolder(given);
-  const bool has_run =
-      Exists(datadir::DatabasePath(own)) || Exists(own + "/" + datadir::kMemberMarker);
+  const bool has_run = Exists(datadir::DatabasePath(own)) || datadir::HasHeldMember(own);
   if (!has_run && etcd::HasEtcdFiles(given)) return true;
   RAFTKV_ASSIGN_OR_RETURN(const std::optional<Origin> origin,
                           etcd::ReadOrigin(own + "/" + etcd::kOriginFile));

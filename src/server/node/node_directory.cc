@@ -1,19 +1,17 @@
 #include "server/node/node_directory.h"
 
 #include <chrono>
-#include <future>
-#include <thread>
+#include <set>
 #include <vector>
 
-#include "backup/histories.h"
-#include "backup/place/open_place.h"
+#include "common/identity.h"
 #include "common/log.h"
 #include "common/stop.h"
 #include "datadir/new_directory.h"
 #include "server/node/backup_disk.h"
 #include "server/node/etcd_takeover.h"
 #include "server/node/memory_keeper.h"
-#include "server/node/restore_report.h"
+#include "server/node/wait_report.h"
 #include "server/peer/first_start_wait.h"
 #include "server/peer/recovery_calls.h"
 #include "server/peer/srv_discovery.h"
@@ -55,7 +53,7 @@ start::Flags StartFlags(const ServerOptions& options, const MemberIdentity& iden
   if (options.join_existing) flags.state = start::InitialState::kExisting;
   if (options.may_found_cluster) flags.state = start::InitialState::kAuto;
   flags.heals = options.heals;
-  flags.has_backup = !options.backup.to.place.empty();
+  flags.backup_place = options.backup.to.place;
   flags.forces_new_cluster = options.forces_new_cluster;
   flags.restore = {options.restores_if_empty, options.restore_history, options.restore_to,
                    static_cast<int64_t>(options.backup.lag_ms)};
@@ -86,8 +84,6 @@ class MachineHost final : public start::StartHost {
     }
     // Without the database, a checkpoint may be all that is left of it.
     if (HasDatabase()) RAFTKV_RETURN_IF_ERROR(RemoveCheckpoints(identity_->data_dir));
-    if (options_.restores_if_empty && !HasDatabase())
-      report_.emplace(options_, certificates_.client.own.get());
     return std::optional(StartFlags(options_, *identity_));
   }
 
@@ -95,11 +91,32 @@ class MachineHost final : public start::StartHost {
     return server::ConvertEtcdData(options_, identity_, certificates_, stop_);
   }
 
-  Status AnswerFounders(const wal::FirstStart* record, start::Rollback state) override {
+  start::Flags AssumeMembers(const std::vector<start::ClusterMember>& members) override {
+    const std::string& token = options_.initial_cluster_token;
+    std::set<std::string> names;
+    identity_->initial_cluster.clear();
+    for (const start::ClusterMember& member : members) {
+      std::vector<Url> urls;
+      for (const std::string& text : member.peer_urls) {
+        if (const StatusOr<Url> url = ParseListenUrl(text); url.ok()) urls.push_back(*url);
+      }
+      if (urls.empty()) continue;
+      names.insert(member.name);
+      identity_->initial_cluster.push_back({member.name,
+                                            DeriveNodeId(token, member.name),
+                                            urls.front(),
+                                            {urls.begin() + 1, urls.end()}});
+    }
+    identity_->id = DeriveNodeId(token, options_.name);
+    identity_->cluster_id = DeriveClusterId(token, names);
+    return StartFlags(options_, *identity_);
+  }
+
+  Status Listen(const wal::FirstStart* record, start::Desk* desk) override {
     founders_.reset();
-    if (record == nullptr) return Status::Ok();
+    if (desk == nullptr) return Status::Ok();
     FirstStartOptions first = MakeFirstStartOptions(options_, *identity_, certificates_);
-    first.rollback = state;
+    first.desk = desk;
     return founders_.emplace(first, record).Start(first);
   }
 
@@ -109,39 +126,13 @@ class MachineHost final : public start::StartHost {
     return found.ok() ? UrlTexts(*found) : start::Urls();
   }
 
-  StatusOr<std::vector<std::string>> ListBackups() override {
-    if (backup_place_ == nullptr) return std::vector<std::string>();
-    start::Urls urls;
-    for (const MemberOptions& member : identity_->initial_cluster) {
-      std::ranges::move(UrlTexts(member.peer_urls()), std::back_inserter(urls));
-    }
-    return backup::FindBackupsOf(backup_place_, identity_->cluster_id, urls);
-  }
-
   StatusOr<backup::Place*> ReachBackup() override {
     RAFTKV_RETURN_IF_ERROR(CheckBackupDisk(options_.backup.to.place));
     return backup_place_;
   }
 
-  // Nothing can interrupt a read from a dead network disk, so the thread shares nothing with the node.
-  StatusOr<std::vector<backup::Series>> ReadBackupEnds(ClusterId cluster) override {
-    RAFTKV_ASSIGN_OR_RETURN(const std::shared_ptr<backup::Place> place,
-                            backup::OpenPlace(options_.backup.to));
-    std::packaged_task read([place, cluster] { return backup::ReadAllEnds(place.get(), cluster); });
-    auto result = read.get_future();
-    std::thread(std::move(read)).detach();
-    if (result.wait_for(std::chrono::seconds(15)) == std::future_status::ready) return result.get();
-    place->Cancel();
-    return Status(Code::kDeadlineExceeded, place->name() + " has not responded within 15 s");
-  }
-
-  void OnDecision(const start::Decision& decision) override {
-    if (report_) report_->OnDecision(decision);
-  }
-
-  void OnBackupRead(uint64_t bytes) override {
-    if (report_) report_->OnBackupRead(bytes);
-  }
+  void OnDecision(const start::Decision& decision) override { report_.OnDecision(decision); }
+  void OnBackupRead(uint64_t bytes) override { report_.OnBackupRead(bytes); }
 
   std::unique_ptr<store::DirectoryLock> TakeLock() { return std::move(lock_); }
 
@@ -169,7 +160,7 @@ class MachineHost final : public start::StartHost {
   const std::stop_token stop_;
   std::unique_ptr<store::DirectoryLock> lock_;
   std::optional<FounderService> founders_;
-  std::optional<RestoreReport> report_;
+  WaitReport report_{options_, certificates_.client.own.get()};
 };
 
 }  // namespace
@@ -199,7 +190,8 @@ StatusOr<NodeDirectory> OpenNodeDirectory(const ServerOptions& options, const Me
                           .data_dir = options.given_data_dir,
                           .initial_cluster = options.given_members};
   MachineHost host(options, &identity, certificates, backup_place, stop);
-  RecoveryCalls calls(identity, certificates.peer.dialer, certificates.client.dialer, stop);
+  RecoveryCalls calls(identity, certificates.peer.dialer, certificates.client.dialer,
+                      options.backup.to, stop);
   start::Starter starter(&host, &calls, MakeEngineOptions(options, memory, tables_max), stop);
   const std::stop_callback cancel(stop, [backup_place] {
     if (backup_place != nullptr) backup_place->Cancel();

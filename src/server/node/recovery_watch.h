@@ -2,9 +2,11 @@
 #pragma once
 
 #include <functional>
+#include <mutex>
 #include <stop_token>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "monitor.pb.h"
 #include "server/metrics/metrics.h"
@@ -15,6 +17,8 @@
 
 namespace raftkv::server {
 
+class NodeApi;
+
 // One thread starts and stops it.
 class RecoveryWatch final : private start::RunningMember {
  public:
@@ -22,10 +26,12 @@ class RecoveryWatch final : private start::RunningMember {
   using Restart = std::function<void(const std::string& reason)>;
 
   // All arguments must outlive this object.
-  RecoveryWatch(const start::Started& started, Member* member, const NodeCertificates& certificates,
-                Metrics* metrics, Restart restart);
+  RecoveryWatch(const ServerOptions& options, const start::Started& started, Member* member,
+                const NodeCertificates& certificates, Metrics* metrics, Restart restart);
   ~RecoveryWatch() override;
 
+  // Call it before the member takes calls. `api` must outlive the thread.
+  void Guard(NodeApi* api);
   void Start();
   void Stop();
 
@@ -41,13 +47,21 @@ class RecoveryWatch final : private start::RunningMember {
   void SetHold(raft::Hold hold, Index needed) override {
     member_->raft_loop().SetHold(hold, needed);
   }
+  void Withhold(start::Wait reason) override;
+  Status Admit(const start::Urls& peer_urls, NodeId old, NodeId fresh) override;
+  // Waits for what `begin` reports, unless the node stops.
+  Status Await(const std::function<void(std::function<void(const Status&)>)>& begin) const;
 
   Member* const member_;
+  const std::string data_dir_;
   const Restart restart_;
+  NodeApi* api_ = nullptr;
   std::stop_source stop_;
   RecoveryCalls calls_;
   start::Supervisor supervisor_;
   bool has_started_ = false;
+  mutable std::mutex mutex_;
+  std::vector<start::AsideFolder> set_aside_;
   std::thread thread_;
 };
 

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "common/errors/reason.h"
+#include "common/formats/moment.h"
 #include "common/log.h"
 #include "common/log_pause.h"
 #include "common/random_id.h"
@@ -13,6 +14,7 @@
 #include "rpc/connect.h"
 #include "server/net/peer_metadata.h"
 #include "server/peer/peer_service.h"
+#include "server/peer/standing_codec.h"
 #include "start/decide_rejoin.h"
 #include "wal/first_start.h"
 
@@ -44,13 +46,13 @@ void WarnIfNameIsUnknown(const Url& url) {
 
 PeerHandlers HandlersOfFounder(const FirstStartOptions& options, const wal::FirstStart* record) {
   PeerHandlers handlers{.caller_rules = options.caller_rules,
-                        .first_start = std::bind_front(&wal::FirstStart::Answer, record),
+                        .has_no_ids = record == nullptr,
                         .etcd_origin = options.etcd_origin};
-  handlers.standing = [state = options.rollback](const peer::v1::StandingRequest&) {
-    peer::v1::StandingResponse response;
-    response.set_has_no_data(true);
-    response.set_rollback(static_cast<uint32_t>(state));
-    return response;
+  if (record != nullptr) handlers.first_start = std::bind_front(&wal::FirstStart::Answer, record);
+  handlers.standing = [desk = options.desk](const peer::v1::StandingRequest& request) {
+    start::Peer answer;
+    if (desk != nullptr) desk->Tell(request.request_at(), &answer);
+    return EncodeAnswer(answer, NowMs());
   };
   return handlers;
 }

@@ -16,7 +16,7 @@
 #include "server/net/dialer.h"
 #include "server/peer/caller_check.h"
 #include "server/peer/peer_service.h"
-#include "start/facts.h"
+#include "start/desk.h"
 
 namespace raftkv::server {
 
@@ -29,7 +29,7 @@ struct FirstStartOptions {
   AcceptorTls tls;  // for listen_peer_urls
   CallerRules caller_rules;
   Dialer dialer;
-  start::Rollback rollback = start::Rollback::kNone;  // told to members that have data
+  start::Desk* desk = nullptr;  // tells other nodes what this one waits for
   // For members that come from etcd (etcd/origin.h): this one's origin, and a function that gets
   // those of all others before the member may start. Its error ends the wait.
   std::string etcd_origin;
@@ -42,7 +42,8 @@ StatusOr<peer::v1::FirstStartResponse> AskFirstStart(const Dialer& dialer, const
                                                      ClusterId cluster, NodeId self, NodeId member,
                                                      const std::stop_token& stop);
 
-// Answers that question for the other members, while this one has no database.
+// Answers that question for the other members, while this one has no database. Without a `record`, it only
+// says what the node waits for.
 class FounderService {
  public:
   FounderService(const FirstStartOptions& options, const wal::FirstStart* record);

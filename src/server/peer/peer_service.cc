@@ -289,7 +289,9 @@ void PeerService::RefuseOldMembers() {
 
 grpc::Status PeerService::Admit(const PeerCaller& caller,
                                 const std::shared_ptr<OpenStream>& stream) {
-  if (grpc::Status fault = check_.Check(caller); !fault.ok()) return fault;
+  if (grpc::Status fault = handlers_.has_no_ids ? grpc::Status::OK : check_.Check(caller);
+      !fault.ok())
+    return fault;
   if (!handlers_.on_batch) {
     return {grpc::StatusCode::UNAVAILABLE, "this member has not started yet"};
   }
@@ -399,6 +401,8 @@ void PeerService::ServeStanding(
 
 void PeerService::ServeFirstStart(
     UnaryCall<peer::v1::FirstStartRequest, peer::v1::FirstStartResponse>* call) {
+  if (handlers_.has_no_ids)
+    return call->FinishAs({grpc::StatusCode::UNAVAILABLE, "this member has not started yet"}, {});
   const PeerCaller caller = ReadPeerCaller(call->context());
   grpc::Status fault = check_.Check(caller);
   if (fault.ok() && !handlers_.first_start) {

@@ -57,6 +57,8 @@ struct PeerHandlers {
   std::function<peer::v1::StandingResponse(const peer::v1::StandingRequest&)> standing;
   // Answers a member that starts for the first time.
   std::function<wal::FirstStartAnswer(NodeId asker)> first_start;
+  // The node runs as no member and founds no cluster, so it has no ids by which to check its callers.
+  bool has_no_ids = false;
   std::string etcd_origin;  // goes with each such answer; see MemberIdentity
   // Asks for the hash of this node's state. `done` is called once, on any thread. If the revision
   // is not available, it gets kOutOfRange and an answer without the hash.

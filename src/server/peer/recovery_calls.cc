@@ -7,7 +7,9 @@
 #include <algorithm>
 #include <chrono>
 #include <future>
+#include <thread>
 
+#include "backup/place/open_place.h"
 #include "common/errors/reason.h"
 #include "common/random_id.h"
 #include "common/stop.h"
@@ -16,7 +18,7 @@
 #include "rpc.pb.h"
 #include "server/net/peer_metadata.h"
 #include "server/peer/first_start_wait.h"
-#include "store/records/command.h"
+#include "server/peer/standing_codec.h"
 
 namespace raftkv::server {
 namespace {
@@ -43,77 +45,7 @@ grpc::Status CallPeer(const Dialer& dialer, const std::stop_token& stop, const U
       });
 }
 
-void SetHistory(uint64_t cluster, const std::string& encoded, start::Standing* standing) {
-  const StatusOr<ClusterHistory> history = DecodeClusterHistory(encoded);
-  standing->knows_histories = history.ok();
-  standing->history = history.ok() ? *history : ClusterHistory();
-  standing->history.cluster = ClusterId(cluster);
-}
-
-start::Rollback RollbackIn(const peer::v1::StandingResponse& message) {
-  const bool is_known = message.rollback() <= static_cast<uint32_t>(start::Rollback::kEmpty);
-  return is_known ? static_cast<start::Rollback>(message.rollback()) : start::Rollback::kNone;
-}
-
-// Makes two spellings of one URL equal.
-start::Urls CanonicalUrls(const google::protobuf::RepeatedPtrField<std::string>& texts) {
-  start::Urls urls;
-  for (const std::string& text : texts) {
-    const StatusOr<Url> url = ParseUrl(text);
-    urls.push_back(url.ok() ? url->ToString() : text);
-  }
-  return urls;
-}
-
 }  // namespace
-
-peer::v1::StandingResponse EncodeStanding(const start::Standing& standing, int64_t wall_ms) {
-  peer::v1::StandingResponse message;
-  message.set_cluster(standing.history.cluster.value());
-  message.set_name(standing.name);
-  message.set_leader(standing.leader.value());
-  message.mutable_last()->set_index(standing.last.index.value());
-  message.mutable_last()->set_term(standing.last.term.value());
-  message.set_history(EncodeClusterHistory(standing.history));
-  message.set_member(standing.member.value());
-  for (const std::string& url : standing.peer_urls) message.add_peer_urls(url);
-  message.set_revision(standing.revision);
-  message.set_wall_ms(wall_ms);
-  message.mutable_last_write()->set_index(standing.last_write.index.value());
-  message.mutable_last_write()->set_term(standing.last_write.term.value());
-  message.set_worked_ms(standing.worked_ms);
-  message.set_is_damaged(standing.is_damaged);
-  message.set_outline(standing.outline.Encode());
-  message.set_rollback(static_cast<uint32_t>(standing.rollback));
-  message.set_has_acknowledged(standing.has_acknowledged);
-  message.set_nominee(standing.nominee.value());
-  message.set_run(standing.run);
-  message.set_applied_ms(standing.applied_ms);
-  message.set_heard_leader_ms(standing.heard_leader_ms);
-  message.set_feature_level(store::kFeatureLevel);
-  return message;
-}
-
-start::Standing DecodeStanding(const peer::v1::StandingResponse& message) {
-  start::Standing standing{message.name(), NodeId(message.member()),
-                           CanonicalUrls(message.peer_urls())};
-  SetHistory(message.cluster(), message.history(), &standing);
-  standing.leader = NodeId(message.leader());
-  standing.last = {Index(message.last().index()), Term(message.last().term())};
-  standing.revision = message.revision();
-  standing.last_write = {Index(message.last_write().index()), Term(message.last_write().term())};
-  standing.worked_ms = message.worked_ms();
-  standing.is_damaged = message.is_damaged();
-  standing.outline = raft::LogOutline::Decode(message.outline());
-  standing.rollback = RollbackIn(message);
-  standing.has_acknowledged = message.has_acknowledged();
-  standing.nominee = NodeId(message.nominee());
-  standing.run = message.run();
-  standing.applied_ms = message.applied_ms();
-  standing.heard_leader_ms = message.heard_leader_ms();
-  standing.tells_level = message.feature_level() != 0;
-  return standing;
-}
 
 StatusOr<std::vector<start::Peer>> RecoveryCalls::Ask(const start::Questions& questions) {
   std::stop_source give_up;
@@ -161,12 +93,15 @@ start::Peer RecoveryCalls::AskAtPeerUrl(const std::string& text, const start::Qu
   const StatusOr<Url> url = ParseListenUrl(text);
   peer.failure = url.status();
   if (!url.ok()) return peer;
-  if (questions.founders.contains(text)) {
+  if (questions.founders.contains(text))
     peer.failure = AskFounder(*url, questions.founders.at(text), &peer);
-    const bool has_nothing = peer.first_start && !peer.first_start->started;
-    if (has_nothing || peer.failure.code() == Code::kUnavailable) return peer;
+  Status asked = AskStanding(*url, questions, patience, &peer);
+  if (peer.first_start && !peer.first_start->started) {
+    // The two answers of a node that has started in between don't fit together.
+    return peer.standing
+               ? start::Peer{.url = text, .failure = {Code::kUnavailable, "it is starting"}}
+               : peer;
   }
-  Status asked = AskStanding(*url, questions.own, patience, &peer);
   // A member names its leader for a while after that one has gone, so that proves no majority.
   if (peer.standing && !peer.standing->leader.none()) {
     asked = AskMembers(*url, patience, &peer);
@@ -189,12 +124,13 @@ Status RecoveryCalls::AskFounder(const Url& url, NodeId member, start::Peer* pee
   return Status::Ok();
 }
 
-Status RecoveryCalls::AskStanding(const Url& url, const std::optional<start::Standing>& own,
+Status RecoveryCalls::AskStanding(const Url& url, const start::Questions& questions,
                                   const Patience& patience, start::Peer* peer) {
   const int64_t asked_ms = WallMs();
   peer::v1::StandingRequest request;
   request.set_accepts_no_data(true);
-  if (own) *request.mutable_own() = EncodeStanding(*own, asked_ms);
+  if (questions.own) *request.mutable_own() = EncodeStanding(*questions.own, asked_ms);
+  request.set_request_at(questions.request_at);
   peer::v1::StandingResponse response;
   const Status asked = FromPeerStatus(CallPeer(peers_, patience.stop, url, patience.for_each,
                                                &peer::v1::Peer::Stub::Standing, request, &response),
@@ -206,7 +142,7 @@ Status RecoveryCalls::AskStanding(const Url& url, const std::optional<start::Sta
   }
   RAFTKV_RETURN_IF_ERROR(asked);
   if (response.has_no_data()) {
-    peer->without_data = RollbackIn(response);
+    DecodeAnswer(response, peer);
     return {Code::kUnavailable, "asking " + url.ToString() + ": this member has not started yet"};
   }
   if (response.feature_level() == 0 && response.run() == 0) {
@@ -215,7 +151,7 @@ Status RecoveryCalls::AskStanding(const Url& url, const std::optional<start::Sta
             response.name() + " runs version " + version + ". " + datadir::kHowToUpgrade,
             Reason::kTooOld};
   }
-  peer->standing = DecodeStanding(response);
+  DecodeAnswer(response, peer);
   // The peer read its clock at some moment of the call.
   const int64_t theirs = response.wall_ms();
   peer->clock_ahead_ms = theirs - std::clamp(theirs, asked_ms, std::max(asked_ms, WallMs()));
@@ -302,6 +238,36 @@ Status RecoveryCalls::AskToHeal(const start::Peer& cluster, const start::HealCal
     if (is_final) break;
   }
   return failure;
+}
+
+// Nothing can interrupt a read from a dead network disk, so the thread shares nothing with the node.
+RecoveryCalls::Backups RecoveryCalls::ReadBackup(
+    int64_t patience_ms, std::function<Backups(backup::Place*)> read) const {
+  RAFTKV_ASSIGN_OR_RETURN(const std::shared_ptr<backup::Place> place, backup::OpenPlace(backup_));
+  std::packaged_task task([place, read = std::move(read)] { return read(place.get()); });
+  std::future<Backups> result = task.get_future();
+  std::thread(std::move(task)).detach();
+  constexpr int64_t kSliceMs = 50;
+  for (int64_t waited_ms = 0; waited_ms < patience_ms && !stop_.stop_requested();
+       waited_ms += kSliceMs) {
+    if (result.wait_for(std::chrono::milliseconds(kSliceMs)) == std::future_status::ready)
+      return result.get();
+  }
+  place->Cancel();
+  return Status(Code::kDeadlineExceeded,
+                fmt::format("{} has not responded within {} s", place->name(), patience_ms / 1000));
+}
+
+RecoveryCalls::Backups RecoveryCalls::ListBackups(int64_t patience_ms, bool may_create) {
+  return ReadBackup(patience_ms, [may_create](backup::Place* place) -> Backups {
+    if (may_create) RAFTKV_RETURN_IF_ERROR(place->Prepare());
+    return backup::ReadOtherOutlines(place, /*own=*/"");
+  });
+}
+
+RecoveryCalls::Backups RecoveryCalls::ReadBackupEnds(ClusterId cluster, int64_t patience_ms) {
+  return ReadBackup(
+      patience_ms, [cluster](backup::Place* place) { return backup::ReadAllEnds(place, cluster); });
 }
 
 int64_t RecoveryCalls::WallMs() {

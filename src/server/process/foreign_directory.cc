@@ -3,8 +3,9 @@
 #include <filesystem>
 #include <set>
 
-#include "datadir/markers.h"
+#include "datadir/file_names.h"
 #include "datadir/new_directory.h"
+#include "datadir/start_record.h"
 #include "etcd/origin.h"
 
 namespace raftkv::server {
@@ -30,12 +31,14 @@ std::set<std::string> OwnEntries(const std::string& data_dir, const ServerOption
 }  // namespace
 
 Status CheckNotForeign(const std::string& data_dir, const ServerOptions& options) {
-  // A file or a pipe "db" is no node's; nor is a directory "member", which etcd has.
+  // A file or a pipe "db" is no node's.
   std::error_code error;
   if (fs::is_directory(data_dir + "/db", error)) return Status::Ok();
-  for (const char* marker :
-       {datadir::kMemberMarker, datadir::kRemovedMarker, datadir::kGivenIdMarker}) {
-    if (fs::is_regular_file(data_dir + "/" + marker, error)) return Status::Ok();
+  const StatusOr<datadir::StartRecord> record = datadir::ReadStartRecord(data_dir);
+  if (fs::is_regular_file(data_dir + "/" + datadir::kStartRecordFile, error) ||
+      (record.ok() && (record->has_name() || record->has_removal() || record->has_restore() ||
+                       !record->known_urls().empty()))) {
+    return Status::Ok();
   }
   fs::directory_iterator it(data_dir, error);
   if (error) return Status::Ok();  // not there, or unreadable: whoever makes or locks it says so

@@ -159,6 +159,15 @@ StatusOr<Membership> AdmitInPlace(const ClusterView& view,
   return Readmit(view, fresh, peer_urls);
 }
 
+StatusOr<Membership> AdmitInPlaceOf(const ClusterView& view,
+                                    const std::vector<std::string>& peer_urls, NodeId old,
+                                    NodeId fresh) {
+  const bool is_as_seen = old.none() ? !UrlIsTaken(view.membership, NodeId(), peer_urls)
+                                     : view.membership.Contains(old);
+  if (!is_as_seen) return Status(Code::kUnavailable, "the members have just changed");
+  return AdmitInPlace(view, peer_urls, fresh);
+}
+
 NodeId LearnerToPromote(const ClusterView& view) {
   for (const NodeId id : view.membership.learners) {
     const auto info = view.membership.info.find(id);

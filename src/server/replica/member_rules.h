@@ -58,6 +58,11 @@ StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& requ
 StatusOr<Membership> AdmitInPlace(const ClusterView& view,
                                   const std::vector<std::string>& peer_urls, NodeId fresh);
 
+// Does that only if `old` is still the member at that address, or if there is none and `old` is none.
+StatusOr<Membership> AdmitInPlaceOf(const ClusterView& view,
+                                    const std::vector<std::string>& peer_urls, NodeId old,
+                                    NodeId fresh);
+
 // Adds `added` as a learner, unless its id or URLs are taken.
 StatusOr<Membership> AddLearner(Membership members, NodeId id, MemberInfo added,
                                 size_t learners_max);

@@ -3,6 +3,7 @@
 #include <utility>
 #include "common/events/events.h"
 #include "server/replica/replica.h"
+#include "start/wait.h"
 #include "store/records/command.h"
 
 namespace raftkv::server {
@@ -73,10 +74,7 @@ Status Replica::Refusal() const {
   if (core_->is_contradicted()) return ErrorFor({HealthState::kStuck, HealthCause::kOtherHistory});
   if (hold_ != raft::Hold::kRefuse) return Status::Ok();
   // This says what to do, because nobody can log in to run `doctor`.
-  return {
-      Code::kUnavailable,
-      "raftkv: this member's data is older than its backup; its log says what it waits for, and "
-      "raftkvctl rollback --help shows the choices"};
+  return start::ErrWaits(start::Wait::kOldData);
 }
 
 }  // namespace raftkv::server

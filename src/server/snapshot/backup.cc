@@ -5,7 +5,7 @@
 
 #include "common/log.h"
 #include "common/random_id.h"
-#include "datadir/marker_files.h"
+#include "datadir/small_files.h"
 #include "etcd/export.h"
 #include "replay/replay.h"
 #include "replay/scratch_state.h"

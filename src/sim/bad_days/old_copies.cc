@@ -1,12 +1,11 @@
 #include "sim/bad_days/old_copies.h"
 #include <fmt/core.h>
 #include <algorithm>
+#include "sim/bad_days/operator.h"
 #include "sim/judges/backup_judge.h"
 
 namespace raftkv::sim::bad_days {
 namespace {
-
-using RollbackChoice = datadir::RollbackChoice::Kind;
 
 bool IsWith(const Host& host, const Host& leader) {
   return host.runs() && host.history_id() == leader.history_id() &&
@@ -63,12 +62,12 @@ void OldCopies::RollBack() {
   world_->Count(Event::kOldCopy);
   for (Host* host : all) host->SwitchOff();
   for (size_t i = 0; i < count; ++i) all[i]->Mount(copies[i]);
-  if (is_on_purpose) all.front()->ChooseRollback(RollbackChoice::kAccept);
+  if (is_on_purpose) all.front()->ChooseRollback(start::RecoverRequest::KEEP_DATA);
   SetClocks();
   world_->crashes_left = rng_.Below(3);
   world_->backups->SetReachable(is_reachable);
   const ForkJudge::Floor floor{backed_up.revision,
-                               restores_ && !is_on_purpose ? backed_up.keys : ForkJudge::Keys()};
+                               is_on_purpose ? ForkJudge::Keys() : backed_up.keys};
   judge_.Require(is_reachable ? floor : ForkJudge::Floor());
   judge_.SetWriting(rng_.Percent(85));
   for (size_t i = 0; i < count; ++i) all[i]->SwitchOn();
@@ -98,7 +97,7 @@ void OldCopies::RollBack() {
   });
   const bool is_curable =
       count <= all.size() / 2 ||
-      (restores_ && !is_on_purpose ? is_reachable : count == all.size() && !have_split);
+      (is_on_purpose ? !have_split : is_reachable && (restores_ || count < all.size()));
   is_curable ? RequireWhole() : Repair();
 }
 
@@ -126,7 +125,7 @@ void OldCopies::Clone() {
   clone->Mount(site_[0]->CopyVolume());
   clone->is_cut_off = true;
   clone->clock_ahead_us = static_cast<int64_t>(rng_.Below(7200 * kSecond));
-  if (site_.size() > 1) clone->RequestRecovery({});
+  if (site_.size() > 1) clone->RequestRecovery(false, false);
   world_->RunFor(rng_.Below(3 * kSecond));
   clone->SwitchOn();
   const ForkJudge& judge = clone_judge_.emplace(world_, Hosts({clone}));
@@ -232,35 +231,25 @@ void OldCopies::RequireWhole() {
     throw Stuck("the cluster does not become whole without an operator:" + site_.ToString());
 }
 
-// Chooses a side, and does what `raftkvctl doctor` advises.
+// Takes any choices that `raftkvctl recover` offers.
 void OldCopies::Repair() {
-  if (AwaitWhole(15 * kSecond)) return;
-  judge_.Require({});
-  world_->crashes_left = 0;
-  Host* const kept = site_.Draw(1).front();
-  if (!world_->RunUntil([kept] { return kept->runs(); }, 20 * kSecond))
-    throw Stuck(kept->name() + " does not start");
-  ForkJudge::Keys keys = ForkJudge::KeysOf(kept);
-  if (kept->node.core().is_contradicted()) {
-    kept->RequestRecovery({.ignores_better_survivors = true});
-    is_backup_clear_ = false;
-  } else if (std::ranges::all_of(site_, &Host::IsBehindBackup) && rng_.Percent(50)) {
-    kept->ChooseRollback(RollbackChoice::kReject);
-    return RequireWhole();
-  } else if (kept->IsBehindBackup()) {
-    kept->ChooseRollback(RollbackChoice::kAccept);
+  for (int tries = 0; !AwaitWhole(tries == 0 ? 15 * kSecond : 8 * kSecond); ++tries) {
+    if (tries > 12) throw Stuck("recover does not make the cluster whole:" + site_.ToString());
+    world_->crashes_left = 0;
+    Operator person(world_, &site_, site_.Draw(1).front());
+    const auto choice = person.Choose([](const start::Choice&) { return true; });
+    if (!choice) continue;
+    if (!choice->is_default() || choice->name() != "restore") {
+      judge_.Require({});
+      is_backup_clear_ = false;
+    }
+    const auto kept = std::ranges::find_if(site_, [&choice](const Host* host) {
+      return host->runs() && std::ranges::contains(choice->kept(), host->flags.name);
+    });
+    const ForkJudge::Keys keys = kept == site_.end() ? ForkJudge::Keys() : ForkJudge::KeysOf(*kept);
+    if (person.CarryOut(*choice) && kept != site_.end() && (*kept)->runs())
+      ForkJudge::CheckHas(*kept, keys, "although the operator has chosen its data");
   }
-  for (int tries = 0; !AwaitWhole(8 * kSecond); ++tries) {
-    if (tries > 20)
-      throw Stuck("the operator's commands don't make the cluster whole:" + site_.ToString());
-    const auto leader = std::ranges::find_if(
-        site_, [kept](const Host* host) { return host->node.leads() && IsWith(*kept, *host); });
-    if (leader == site_.end()) continue;
-    const auto other = std::ranges::find_if(
-        site_, [&leader](const Host* host) { return !IsWith(*host, **leader); });
-    if (other != site_.end()) (*leader)->MemberHeal(*other);
-  }
-  ForkJudge::CheckHas(kept, keys, "although the operator has chosen its data");
 }
 
 }  // namespace raftkv::sim::bad_days

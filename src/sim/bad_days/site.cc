@@ -6,6 +6,9 @@
 #include <utility>
 
 #include "server/replica/member_rules.h"
+#include "sim/bad_days/operator.h"
+#include "sim/judges/backup_judge.h"
+#include "sim/judges/loss_judge.h"
 
 namespace raftkv::sim::bad_days {
 namespace {
@@ -48,6 +51,7 @@ void Site::Put(Host* host) {
     cluster->checker.OnFinished(
         {.key = put.key(), .value = put.value(), .revision = answer.revision});
     acknowledged_at_ = world_->now();
+    if (host->cluster() == cluster) world_->losses->OnAcknowledged(*host, answer.request);
   });
 }
 
@@ -156,15 +160,48 @@ void Site::HealOne(Host* leader) {
   leader->MemberHeal(*chosen);
 }
 
-// A real operator would choose a backup, which is not simulated.
 void Site::FoundAgain() const {
   world_->Trace("no intact data is left, so the operator begins empty");
+  world_->losses->GiveUpAllSoFar(number_);
+  start::RecoverRequest request;
+  request.set_kind(start::RecoverRequest::BEGIN_EMPTY);
   for (Host* host : *this) {
     host->Mount({});
-    host->flags.state = start::InitialState::kNew;
-    host->flags.restore.if_empty = false;
+    host->may_begin_empty = true;
+    request.set_id(world_->NewId());
+    host->LeaveRequest(request);
   }
   SwitchOn();
+}
+
+// The judges can't follow a cluster that goes on with damaged data, or with the data of another cluster.
+bool Site::IsFit(const start::Choice& choice) const {
+  const bool has_twin = world_->hosts.size() > size();
+  if (choice.name().starts_with("restore") && has_twin) return false;
+  if (choice.name() == "begin-empty" && !has_twin && world_->rng.Percent(70)) return false;
+  return std::ranges::all_of(*this, [&](const Host* host) {
+    const Truth* const data = host->truth();
+    if (!std::ranges::contains(choice.kept(), host->flags.name)) return true;
+    return data != nullptr && data->site == number_ &&
+           (choice.kept().size() > 1 || CanSurvive(*host));
+  });
+}
+
+bool Site::RepairByRecover() {
+  constexpr int kRoundsMax = 12;
+  for (int round = 0; round < kRoundsMax; ++round) {
+    if (AwaitWhole(round == 0 ? kRepairPatienceUs : 4 * kSecond)) return true;
+    // A node that refuses to start can't be asked.
+    std::vector<Host*> machines = Draw(size());
+    std::erase_if(machines, [](const Host* host) {
+      return !host->runs() && host->truth() != nullptr && host->truth()->is_rotten;
+    });
+    if (machines.empty()) return false;
+    Operator person(world_, this, machines.front());
+    if (const auto choice = person.Choose(std::bind_front(&Site::IsFit, this)))
+      person.CarryOut(*choice);
+  }
+  return AwaitWhole(kRepairPatienceUs);
 }
 
 const Cluster* Site::ChooseHistory(bool prefers_working) {
@@ -183,7 +220,7 @@ const Cluster* Site::ChooseHistory(bool prefers_working) {
     for (Host* host : *this) {
       if (host->runs() && NeedsHealing(*host)) host->SwitchOff();
     }
-    chosen->RequestRecovery({.ignores_better_survivors = true});
+    chosen->RequestRecovery(/*keeps_revisions=*/false, /*ignores_better_survivors=*/true);
     world_->RunFor(kRepairPatienceUs);
     SwitchOn();
   }
@@ -191,6 +228,22 @@ const Cluster* Site::ChooseHistory(bool prefers_working) {
 }
 
 void Site::Repair() {
+  if (world_->plan().of(Fault::kMishap) > 0 && RepairByRecover()) {
+    for (Host* host : *this) host->may_begin_empty = false;
+    return;
+  }
+  if (world_->plan().of(Fault::kMishap) > 0) {
+    const auto is_own_and_intact = [this](const Host* host) {
+      return host->truth() == nullptr ||
+             (host->truth()->site == number_ && !host->truth()->is_rotten);
+    };
+    if (world_->plan().HasOnly(Fault::kMishap) && world_->hosts.size() == size() &&
+        std::ranges::all_of(*this, is_own_and_intact) &&
+        std::ranges::any_of(*this, [this](const Host* host) { return CanSurvive(*host); })) {
+      throw Stuck("recover does not make the cluster whole:" + ToString());
+    }
+    world_->Count(Event::kRepairedByHand);
+  }
   const uint64_t deadline = world_->now() + kRepairMaxUs;
   const Cluster* kept =
       world_->plan().of(Fault::kMishap) == 0 && Leader() != nullptr ? Leader()->cluster() : nullptr;
@@ -202,7 +255,7 @@ void Site::Repair() {
       throw Stuck("the operator's commands don't make the cluster whole:" + ToString());
     for (Host* host : *this) {
       if (!had_leader && host->IsBehindBackup() && world_->rng.Percent(30))
-        host->ChooseRollback(datadir::RollbackChoice::Kind::kAccept);
+        host->ChooseRollback(start::RecoverRequest::KEEP_DATA);
     }
     // `recover` refuses while a recovered cluster works, so after two tries the operator keeps that one.
     if (!had_leader && ChooseLeader(kept) == nullptr) kept = ChooseHistory(++choices > 2);
@@ -210,8 +263,7 @@ void Site::Repair() {
   }
   for (Host* host : *this) {
     host->flags.heals = world_->plan().start.heals;
-    host->flags.state = world_->plan().start.state;
-    host->flags.restore = world_->plan().start.restore;
+    host->may_begin_empty = false;
   }
 }
 

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sim/cluster.h"
+#include "start/choices.h"
 
 namespace raftkv::sim::bad_days {
 
@@ -26,8 +27,8 @@ class Site : public Hosts {
   static bool HasCaughtUp(const Host& host, const Host& leader);
   // Returns whether all become intact voters or standbys of one cluster, which takes a new write.
   bool AwaitWhole(uint64_t patience_us) const;
-  // Chooses a history and does what `raftkvctl doctor` advises, until the cluster is whole. If no
-  // intact data is left, founds an empty cluster. Throws Stuck if that does not help.
+  // Runs `raftkvctl recover` until the cluster is whole. If that can't help, as with another cluster's
+  // volumes, it uses the other commands. Throws Stuck if those don't help either.
   void Repair();
   // Returns whether the machine has intact data of this site, from which a cluster could go on.
   bool CanSurvive(const Host& host) const;
@@ -41,6 +42,9 @@ class Site : public Hosts {
   const Cluster* ChooseHistory(bool prefers_working);
   void HealOne(Host* leader);
   void FoundAgain() const;
+  // Returns whether the cluster is whole.
+  bool RepairByRecover();
+  bool IsFit(const start::Choice& choice) const;
 
   World* const world_;
   const int number_;

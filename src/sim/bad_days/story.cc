@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "datadir/markers.h"
+#include "datadir/file_names.h"
 #include "sim/judges/backup_judge.h"
 #include "store/records/calendar_notes.h"
 
@@ -54,9 +54,8 @@ void Story::Found() {
   world_->RunFor(rng_.Below(kSecond));
   if (is_disturbed) site_.Draw(1).front()->Mount({});
   site_.SwitchOn();
-  // `auto` can't tell the twin's backup from its own, and waits if the twin was quicker.
-  const bool may_wait =
-      twin_ && (flags_.state == start::InitialState::kAuto || flags_.restore.if_empty);
+  // The twin has the same cluster id, so its backup makes the slower of the two wait.
+  const bool may_wait = twin_.has_value();
   is_backup_clear_ = is_alone_ && !is_disturbed && !may_wait;
   Settle(is_disturbed || may_wait ? Cure::kOperator : Cure::kUnaided);
   for (int i = 0; i < 30; ++i) site_.Put(site_[0]);
@@ -124,10 +123,12 @@ void Story::StopCrashes() {
 // Returns whether the survivor has become a cluster of its own.
 bool Story::Recover(Host* survivor) {
   if (!site_.CanSurvive(*survivor)) return false;
-  survivor->RequestRecovery({.keeps_revisions = rng_.Percent(30)});
+  survivor->RequestRecovery(/*keeps_revisions=*/rng_.Percent(30),
+                            /*ignores_better_survivors=*/false);
   return world_->RunUntil(
       [survivor] {
-        return !survivor->HasFile(datadir::kRecoverRequestFile) && survivor->node.leads();
+        return !survivor->HasFile(datadir::kRequestFile) && !survivor->Record().has_go_on_alone() &&
+               survivor->node.leads();
       },
       20 * kSecond);
 }
@@ -138,7 +139,7 @@ Story::Cure Story::PlayMishap(bool is_whole) {
   if (is_whole && site_.size() > 1 && rng_.Percent(10)) return PutOldCopyBack();
   world_->is_calm = false;
   if (!is_alone_) Pass(8);
-  if (flags_.restore.if_empty && rng_.Percent(is_backup_clear_ ? 70 : 20)) return LoseEverything();
+  if (rng_.Percent(flags_.restore.if_empty && is_backup_clear_ ? 70 : 15)) return LoseEverything();
   is_backup_clear_ = false;
   if (site_.size() == 1) return LoseVolumes(/*of_all=*/true);
   if (twin_ && rng_.Percent(40)) return SwapWithTwin();
@@ -174,8 +175,7 @@ Story::Cure Story::LoseVolumes(bool of_all) {
   const std::vector<Host*> struck =
       site_.Draw(of_all ? site_.size() : rng_.Between(1, site_.size()));
   const bool may_found = struck.size() == site_.size() &&
-                         (flags_.state == start::InitialState::kNew || flags_.restore.if_empty ||
-                          world_->backups->LastShipped(0) == 0);
+                         (flags_.restore.if_empty || world_->backups->LastShipped(0) == 0);
   std::vector<Volume> volumes;
   for (Host* machine : struck) volumes.push_back(machine->Mount({}));
   site_.SwitchOn();
@@ -197,14 +197,14 @@ Story::Cure Story::LoseVolumes(bool of_all) {
 }
 
 Story::Cure Story::LoseEverything() {
-  world_->Trace("MISHAP: all volumes are lost, and the members restore their backup");
+  world_->Trace("MISHAP: all volumes are lost");
   world_->Count(Event::kTotalLoss);
   const std::vector<Host*> all = site_.Draw(site_.size());
   for (Host* machine : all) machine->SwitchOff();
   if (!world_->backups->HasEverySeriesHadCopy()) is_backup_clear_ = false;
   const uint64_t shipped = world_->backups->LastShipped(0);
   Host* const last = all.back();
-  const bool has_data = last->truth() != nullptr && last->HasFile(datadir::kMemberMarker);
+  const bool has_data = last->truth() != nullptr && last->Record().has_name();
   for (Host* machine : all) {
     if (machine != last) machine->Mount({});
   }
@@ -219,7 +219,8 @@ Story::Cure Story::LoseEverything() {
   }
   const Volume old = last->Mount({});
   last->SwitchOn();
-  if (!is_backup_clear_) {
+  if (!is_backup_clear_ || !flags_.restore.if_empty) {
+    is_backup_clear_ = false;
     Pass(6);
     return Cure::kOperator;
   }
@@ -312,7 +313,7 @@ Story::Cure Story::LoseMajority(bool is_sound) {
       is_sound &&
       std::ranges::any_of(site_, [](const Host* host) { return host->clock_ahead_us > 0; }) &&
       std::ranges::any_of(lost, IsCalendarAhead);
-  bool is_curable = flags_.heals && !is_in_doubt;
+  bool is_curable = !is_in_doubt;
   for (Host* machine : lost) machine->SwitchOff();
   survivor->is_cut_off = false;
   // After a hasty recovery, a member without its log can't tell whether it was lost by then.
@@ -325,7 +326,7 @@ Story::Cure Story::LoseMajority(bool is_sound) {
   if (rng_.Percent(20)) {
     // The survivor is lost too, just when another member has heard of the recovery.
     lost.front()->SwitchOn();
-    world_->RunUntil([&] { return lost.front()->HasFile(datadir::kRemovedMarker); }, kSecond);
+    world_->RunUntil([&] { return lost.front()->Record().has_removal(); }, kSecond);
     survivor->Mount({});
     for (size_t i = 1; i < lost.size(); ++i) lost[i]->Mount({});
     site_.SwitchOn();
@@ -335,7 +336,7 @@ Story::Cure Story::LoseMajority(bool is_sound) {
     const uint64_t fate = rng_.Below(6);
     if (fate == 0) machine->Mount({});
     if (fate == 1) machine->BreakDatabase();
-    if (fate == 1 && is_hasty) is_curable = false;
+    if ((fate == 1 && is_hasty) || (fate <= 1 && !flags_.heals)) is_curable = false;
     machine->SwitchOn();
     if (rng_.Percent(50)) world_->RunFor(rng_.Below(4 * kSecond));
   }

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "server/replica/site_rules.h"
+#include "sim/bad_days/operator.h"
 
 namespace raftkv::sim::bad_days {
 namespace {
@@ -205,7 +206,12 @@ void TwoSites::LoseActiveSite() {
   }
   Host* const asked = survivors.front();
   if (has_site(asked) && !Leads(site)) {
-    asked->RequestTakeover();
+    start::RecoverRequest wish;
+    wish.set_offers_only_going_on(true);
+    wish.set_is_takeover(true);
+    Operator person(world_, &machines_, asked);
+    if (const auto choice = person.Choose([](const start::Choice&) { return true; }, wish))
+      person.CarryOut(*choice, wish);
     if (world_->RunUntil([&] { return Leads(site); }, kSitePatienceUs)) {
       const Host* const leader = machines_.Leader();
       world_->Count(Event::kTakeover);

@@ -7,6 +7,7 @@
 
 #include "sim/judges/backup_judge.h"
 #include "sim/judges/history_judge.h"
+#include "sim/judges/loss_judge.h"
 #include "sim/machine/seams.h"
 #include "sim/network.h"
 
@@ -118,7 +119,9 @@ Status Host::RunMember() {
   process_->options.initial_advertise_peer_urls = {ParseUrl(url()).value()};
   process_->scheduler = world_->make_scheduler(this);
   process_->supervisor = std::make_unique<start::Supervisor>(
-      *started, static_cast<RunningMember*>(this), static_cast<Surroundings*>(this), node.env());
+      *started, static_cast<RunningMember*>(this), static_cast<Surroundings*>(this));
+  node.services().path().Withhold(process_->supervisor->wait());
+  world_->losses->OnStarted(*this);
   // Small files make a round of the backup write several.
   process_->jobs = std::make_unique<server::MemberJobs>(
       process_->options, static_cast<LocalMember*>(this), &process_->executor,

@@ -63,6 +63,8 @@ class Host final : private start::StartHost,
   // Returns null if there is no database.
   Truth* truth() const { return truth_.get(); }
   bool HasFile(const char* file) const;
+  // Reads the record without the effects that the product's reads have on the disk.
+  start::StartRecord Record() const;
   // Returns whether the volume is marked as that of a removed member, other than by a recovery.
   bool IsRemoved() const;
   Volume CopyVolume() const;
@@ -73,11 +75,14 @@ class Host final : private start::StartHost,
   // Leaves a database that can't be opened, and the machine off.
   void BreakDatabase();
 
-  // --- These do what `recover`, `member heal`, `rollback`, `move-leader` and `defrag` do. ---
-  void RequestRecovery(const datadir::RecoverRequest& request);
-  void RequestTakeover();  // as `site take-over --yes`
+  // --- These do what raftkvctl does. ---
+  void LeaveRequest(const start::RecoverRequest& request);
+  void WithdrawRequest(uint64_t id);
+  std::optional<start::RecoverResponse> ResponseTo(uint64_t id) const;
+  // These two are the shortcuts that ask no question, and also work on a machine that is off.
+  void RequestRecovery(bool keeps_revisions, bool ignores_better_survivors);
+  void ChooseRollback(start::RecoverRequest::Kind choice);
   void MemberHeal(Host* other);
-  void ChooseRollback(datadir::RollbackChoice::Kind choice);
   void TransferLeadership(NodeId to) override;
   void Defragment();
   bool is_defragmenting() const { return runs() && process_->is_defragmenting; }
@@ -89,10 +94,11 @@ class Host final : private start::StartHost,
   uint64_t clock_set_forward_at = 0;
   uint64_t paused_until = 0;
   uint64_t runs_since = 0;
-  uint64_t slow_until = 0;   // the time until which its disk is slow
-  bool is_cut_off = false;   // from all other machines, but not from clients or the backup
-  bool disk_failed = false;  // an operation has failed since the start
-  bool is_at_risk = false;   // it is one of the minority whose disks may lose synced data
+  uint64_t slow_until = 0;       // the time until which its disk is slow
+  bool is_cut_off = false;       // from all other machines, but not from clients or the backup
+  bool disk_failed = false;      // an operation has failed since the start
+  bool is_at_risk = false;       // it is one of the minority whose disks may lose synced data
+  bool may_begin_empty = false;  // an operator has said so
   uint64_t ends_by_damage = 0;
 
  private:
@@ -111,7 +117,7 @@ class Host final : private start::StartHost,
     std::unique_ptr<server::MemberJobs> jobs;
     std::unique_ptr<wal::FirstStart> first_start;
     const wal::FirstStart* founder = nullptr;  // answers other founders
-    start::Rollback without_data = start::Rollback::kNone;
+    start::Desk* desk = nullptr;               // set while a start listens
     std::string end_reason;
     std::string traced_decision;
     std::map<NodeId, Host*> contacts;
@@ -136,8 +142,8 @@ class Host final : private start::StartHost,
   void OnEnded(const std::string& failure);
   void EndProcess(CrashKind kind);
   void NoticeDatabase();
-  // Calls `write`, which leaves a request of the operator in the data directory.
-  void LeaveRequest(const std::string& command, const std::function<Status()>& write);
+  // Calls `write`, which changes the operator's files in the data directory.
+  void WriteAsOperator(const std::function<Status()>& write);
 
   // host_calls.cc: calls between machines.
   // Runs `serve` in the other machine's process. The result is `refused` if there is none, and never
@@ -165,11 +171,12 @@ class Host final : private start::StartHost,
   // host_views.cc: what the Starter and the Supervisor see.
   StatusOr<std::optional<start::Flags>> ClaimDirectory() override;
   Status ConvertEtcdData() override { return {Code::kUnimplemented, "etcd is not simulated"}; }
-  Status AnswerFounders(const wal::FirstStart* record, start::Rollback state) override;
+  start::Flags AssumeMembers(const std::vector<start::ClusterMember>& members) override;
+  Status Listen(const wal::FirstStart* record, start::Desk* desk) override;
   start::Urls DiscoverPeers() override { return {}; }
-  StatusOr<std::vector<std::string>> ListBackups() override;
+  StatusOr<std::vector<backup::Series>> ListBackups(int64_t, bool) override;
   StatusOr<backup::Place*> ReachBackup() override;
-  StatusOr<std::vector<backup::Series>> ReadBackupEnds(ClusterId of) override;
+  StatusOr<std::vector<backup::Series>> ReadBackupEnds(ClusterId of, int64_t) override;
   void OnDecision(const start::Decision& decision) override;
   int64_t WallMs() override { return process_->executor.WallMs(); }
   int64_t SteadyMs() override { return static_cast<int64_t>(node.clock().steady / kMillisecond); }
@@ -177,6 +184,8 @@ class Host final : private start::StartHost,
   start::MemberView View() const override;
   bool ConfirmMajority() override;
   void SetHold(raft::Hold hold, Index needed) override;
+  void Withhold(start::Wait reason) override;
+  Status Admit(const start::Urls& peer_urls, NodeId old, NodeId fresh) override;
 
   // host_views.cc: what the jobs see.
   const server::MemberIdentity& identity() const override { return process_->identity; }

@@ -3,11 +3,11 @@
 #include <utility>
 
 #include "common/errors/reason.h"
-#include "datadir/markers.h"
 #include "server/replica/member_rules.h"
 #include "server/snapshot/snapshot_store.h"
 #include "sim/host/host.h"
 #include "sim/judges/history_judge.h"
+#include "sim/judges/loss_judge.h"
 #include "sim/network.h"
 #include "start/rules.h"
 #include "store/files/engine_files.h"
@@ -189,7 +189,7 @@ StatusOr<std::vector<start::Peer>> Host::Ask(const start::Questions& questions) 
     peers[i] = replies[i].Wait(deadline - process_->executor.Now()).value_or(peers[i]);
   if (runs()) return peers;
   // A start founds, joins, sets aside and recovers right after it has asked.
-  if (truth_ && HasFile(datadir::kRecoverRequestFile)) world_->histories->OnRecovering(*truth_);
+  if (truth_ && Record().has_go_on_alone()) world_->histories->OnRecovering(*truth_);
   CrashInStart(40, world_->rng.Percent(60) ? 30 : 250);
   return peers;
 }
@@ -216,9 +216,14 @@ void Host::AnswerQuestions(Host* asker, const start::Questions& questions,
   start::Peer peer{.url = url(), .failure = runs() ? Status::Ok() : ErrNoResponse()};
   if (questions.founders.contains(url()))
     AnswerFounder(*asker, questions.founders.at(url()), &peer);
-  peer.without_data = process_->without_data;
-  if (!runs()) return respond(peer);
-  peer.standing = process_->supervisor->Answer(questions.own);
+  if (!runs()) {
+    if (process_->desk != nullptr) process_->desk->Tell(questions.request_at, &peer);
+    return respond(peer);
+  }
+  const start::Peer told = process_->supervisor->Answer(questions.own, questions.request_at);
+  peer.standing = told.standing;
+  peer.request = told.request;
+  peer.response = told.response;
   peer.clock_ahead_ms = (clock_ahead_us - asker->clock_ahead_us) / 1000;
   const auto finish = [this, asker, peer, respond](const Status& confirmed) {
     start::Peer whole = peer;
@@ -297,6 +302,8 @@ void Host::MemberHeal(Host* other) {
   world_->Trace("the operator runs member heal " + other->name_ + " at " + name_);
   world_->Count(Event::kMemberHeal);
   if (other->truth_) other->truth_->is_given_up = true;
+  if (other->truth_ && other->truth_->cluster != cluster())
+    world_->losses->GiveUpHistory(other->truth_->cluster);
   const start::Urls urls = other->flags.peer_urls;
   NodeId id(Random());
   for (const start::Standing& seen : process_->supervisor->ForeignNodesEverSeen()) {

@@ -1,9 +1,10 @@
 // What the product's Starter, Supervisor and jobs see of a simulated machine.
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
 
-#include "backup/histories.h"
+#include "server/replica/member_rules.h"
 #include "server/snapshot/backup.h"
 #include "sim/host/host.h"
 #include "sim/judges/backup_judge.h"
@@ -15,16 +16,22 @@ StatusOr<std::optional<start::Flags>> Host::ClaimDirectory() {
   return std::optional(flags);
 }
 
-Status Host::AnswerFounders(const wal::FirstStart* record, start::Rollback state) {
-  process_->without_data = state;
+start::Flags Host::AssumeMembers(const std::vector<start::ClusterMember>& members) {
+  start::Flags assumed = flags;
+  std::erase_if(assumed.members, [&members](const start::ClusterMember& member) {
+    return !std::ranges::contains(members, member.name, &start::ClusterMember::name);
+  });
+  return assumed;
+}
+
+Status Host::Listen(const wal::FirstStart* record, start::Desk* desk) {
+  process_->desk = desk;
   process_->founder = record;
   return Status::Ok();
 }
 
-StatusOr<std::vector<std::string>> Host::ListBackups() {
-  start::Urls urls;
-  for (const start::ClusterMember& member : flags.members) urls.push_back(member.peer_urls.front());
-  return backup::FindBackupsOf(world_->backups->place(), flags.cluster, urls);
+StatusOr<std::vector<backup::Series>> Host::ListBackups(int64_t, bool) {
+  return backup::ReadOtherOutlines(world_->backups->place(), /*own=*/"");
 }
 
 StatusOr<backup::Place*> Host::ReachBackup() {
@@ -32,7 +39,7 @@ StatusOr<backup::Place*> Host::ReachBackup() {
   return world_->backups->place();
 }
 
-StatusOr<std::vector<backup::Series>> Host::ReadBackupEnds(ClusterId of) {
+StatusOr<std::vector<backup::Series>> Host::ReadBackupEnds(ClusterId of, int64_t) {
   return backup::ReadAllEnds(world_->backups->place(), of);
 }
 
@@ -67,11 +74,28 @@ bool Host::ConfirmMajority() {
 }
 
 bool Host::IsBehindBackup() const {
-  return runs() && process_->supervisor->Answer(std::nullopt).rollback != start::Rollback::kNone;
+  return runs() && process_->supervisor->Answer(std::nullopt, "")
+                           .standing.value_or(start::Standing())
+                           .rollback != start::Rollback::kNone;
 }
 
 void Host::SetHold(raft::Hold hold, Index needed) {
   node.Post([=](server::Replica& replica) { replica.SetHold(hold, needed); });
+}
+
+void Host::Withhold(start::Wait reason) {
+  world_->Trace(name_ + " withholds: " + start::DescribeWait(reason));
+  node.services().path().Withhold(reason);
+}
+
+Status Host::Admit(const start::Urls& peer_urls, NodeId old, NodeId fresh) {
+  const server::Reply<Status> reply(&process_->executor);
+  node.ChangeMembers(
+      [=](const server::ClusterView& view) {
+        return server::AdmitInPlaceOf(view, peer_urls, old, fresh);
+      },
+      [reply](const StatusOr<Membership>& result) { reply(result.status()); });
+  return reply.Wait(std::chrono::seconds(8)).value_or(Status(Code::kUnavailable, "no response"));
 }
 
 void Host::TransferLeadership(NodeId to) {

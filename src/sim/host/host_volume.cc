@@ -2,20 +2,39 @@
 #include <algorithm>
 #include <utility>
 
-#include "datadir/markers.h"
+#include "common/sealed_record.h"
+#include "datadir/file_names.h"
+#include "datadir/request_files.h"
 #include "sim/host/host.h"
 #include "sim/judges/backup_judge.h"
 #include "sim/judges/history_judge.h"
+#include "sim/judges/loss_judge.h"
 
 namespace raftkv::sim {
+namespace {
+
+// Returns the body of a sealed file, or "".
+std::string BodyOfFile(const SimDisk& disk, const std::string& data_dir, const char* name) {
+  const InodePtr file = disk.Find(data_dir + "/" + name);
+  return file == nullptr ? "" : std::string(OpenSealed(name, file->data).value_or(""));
+}
+
+}  // namespace
 
 bool Host::HasFile(const char* file) const {
   return node.disk().Find(flags.data_dir + "/" + file) != nullptr;
 }
 
+start::StartRecord Host::Record() const {
+  const std::string body = BodyOfFile(node.disk(), flags.data_dir, datadir::kStartRecordFile);
+  start::StartRecord record;
+  if (!body.empty()) (void)record.ParseFromString(body.substr(1));
+  return record;
+}
+
 bool Host::IsRemoved() const {
-  const InodePtr marker = node.disk().Find(flags.data_dir + "/" + datadir::kRemovedMarker);
-  return marker != nullptr && !marker->data.starts_with(datadir::kLeftOutNote);
+  const start::StartRecord record = Record();
+  return record.has_removal() && !record.removal().starts_with(datadir::kLeftOutNote);
 }
 
 Volume Host::CopyVolume() const {
@@ -80,31 +99,49 @@ void Host::BreakDatabase() {
   truth_->is_rotten = true;
 }
 
-void Host::LeaveRequest(const std::string& command, const std::function<Status()>& write) {
-  world_->Trace("the operator runs " + command + " on " + name_);
+void Host::WriteAsOperator(const std::function<Status()>& write) {
   node.disk().KillAfter(UINT64_MAX);
   const Status written = write();
   if (!written.ok() && !HasDiskFault()) throw Crashed(written.message());
   if (node.disk().dead()) Crash(CrashKind::kPower, 0);
 }
 
-void Host::RequestRecovery(const datadir::RecoverRequest& request) {
-  truth_->keeps_revisions = truth_->keeps_revisions || request.keeps_revisions;
-  LeaveRequest("recover",
-               [&] { return datadir::WriteRecoverRequest(flags.data_dir, request, node.env()); });
+void Host::LeaveRequest(const start::RecoverRequest& request) {
+  if (request.kind() != start::RecoverRequest::SURVEY) {
+    world_->Trace("the operator requests " + start::RecoverRequest::Kind_Name(request.kind()) +
+                  " on " + name_);
+  }
+  WriteAsOperator([&] { return datadir::AddRequest(flags.data_dir, request, node.env()); });
 }
 
-void Host::RequestTakeover() {
-  LeaveRequest("site take-over", [&] {
-    return datadir::WriteTakeoverRequest(flags.data_dir, datadir::TakeoverStep::kCarryOut,
-                                         node.env());
-  });
+void Host::WithdrawRequest(uint64_t id) {
+  WriteAsOperator([&] { return datadir::RemoveRequest(flags.data_dir, id, node.env()).status(); });
 }
 
-void Host::ChooseRollback(datadir::RollbackChoice::Kind choice) {
-  const bool accepts = choice == datadir::RollbackChoice::Kind::kAccept;
-  LeaveRequest(accepts ? "rollback accept" : "rollback reject",
-               [&] { return datadir::WriteRollbackChoice(flags.data_dir, {choice}, node.env()); });
+std::optional<start::RecoverResponse> Host::ResponseTo(uint64_t id) const {
+  start::RecoverResponse response;
+  const bool is_there =
+      !HasFile(datadir::kRequestFile) &&
+      response.ParseFromString(BodyOfFile(node.disk(), flags.data_dir, datadir::kResponseFile));
+  return is_there && response.id() == id ? std::optional(response) : std::nullopt;
+}
+
+void Host::RequestRecovery(bool keeps_revisions, bool ignores_better_survivors) {
+  truth_->keeps_revisions = truth_->keeps_revisions || keeps_revisions;
+  start::RecoverRequest request;
+  request.set_kind(start::RecoverRequest::GO_ON_ALONE);
+  request.set_id(world_->NewId());
+  request.set_keeps_revisions(keeps_revisions);
+  request.set_ignores_better_survivors(ignores_better_survivors);
+  LeaveRequest(request);
+}
+
+void Host::ChooseRollback(start::RecoverRequest::Kind choice) {
+  world_->losses->GiveUpAllSoFar(site_);
+  start::RecoverRequest request;
+  request.set_kind(choice);
+  request.set_id(world_->NewId());
+  LeaveRequest(request);
 }
 
 // Goes by the disk, and not by what the Starter says that it has done.
@@ -122,9 +159,12 @@ void Host::NoticeDatabase() {
     world_->histories->OnSetAside(*this, *truth_, witnesses_);
   }
   if (found && !truths_.contains(found)) {
-    const bool is_auto = flags.state == start::InitialState::kAuto || flags.restore.if_empty;
-    truths_[found] = std::make_shared<Truth>(Truth{
-        .site = site_, .must_not_found = is_auto && world_->backups->LastShipped(site_) != 0});
+    // A new cluster does not wait for storage that fails.
+    const bool sees_backup = world_->plan().of(Fault::kBackup) == 0 || flags.restore.if_empty ||
+                             flags.state == start::InitialState::kAuto;
+    const bool has_backup = world_->backups->LastShipped(site_) != 0;
+    truths_[found] = std::make_shared<Truth>(
+        Truth{.site = site_, .must_not_found = sees_backup && has_backup && !may_begin_empty});
   }
   database_ = found;
   truth_ = truths_[found];

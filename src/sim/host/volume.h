@@ -11,7 +11,7 @@ class Cluster;
 // Holds the truth about one database. It moves with the volume.
 struct Truth {
   int site = 0;                 // where it was made
-  bool must_not_found = false;  // `auto` or a restore has made it while there was a backup
+  bool must_not_found = false;  // it was made unasked while there was a backup
   Cluster* cluster = nullptr;   // null until it has run
   uint64_t run = 0;  // identifies the last process that used it; 0 after damage, or in a copy
   Shadow log;        // when that process ended

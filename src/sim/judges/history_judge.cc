@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "datadir/markers.h"
 #include "sim/judges/backup_judge.h"
+#include "sim/judges/loss_judge.h"
 
 namespace raftkv::sim {
 namespace {
@@ -74,12 +74,14 @@ std::unique_ptr<Cluster> HistoryJudge::Begin(const Host& host, const datadir::Di
   if (branch == ancestors.end()) {
     if (data.must_not_found)
       throw Violation(host.name() + " begins an empty cluster although it has a backup");
+    if (world_->backups->LastShipped(host.site()) == 0) world_->losses->GiveUpAllSoFar(host.site());
     return cluster;
   }
   Cluster& parent = *clusters_.at(branch->id);
   cluster->root = parent.root;
   const store::AppliedRecord applied = found.kv_store->applied();
   if (!branch->is_recovery) {
+    if (host.flags.restore.if_empty) world_->losses->GiveUpAllButBackup(host.site(), &parent);
     world_->backups->OnRestored(host, parent.checker.LastWrite(branch->position.index));
     cluster->checker.ContinueRestored(parent.checker, branch->position.index, applied);
     return cluster;
@@ -97,7 +99,9 @@ std::unique_ptr<Cluster> HistoryJudge::Begin(const Host& host, const datadir::Di
 }
 
 void HistoryJudge::OnRecovering(const Truth& survivor) {
-  if (survivor.cluster != nullptr) given_up_to_[survivor.cluster->root] = world_->NewId();
+  if (survivor.cluster == nullptr) return;
+  given_up_to_[survivor.cluster->root] = world_->NewId();
+  world_->losses->OnGoingAlone(survivor);
 }
 
 void HistoryJudge::OnSetAside(const Host& host, const Truth& data,
@@ -119,7 +123,7 @@ void HistoryJudge::OnSetAside(const Host& host, const Truth& data,
     };
     if (id <= recovery || !acknowledged_.contains(id) || !data.log.Holds(position) ||
         std::ranges::any_of(witnesses, keeps) ||
-        (host.HasFile(datadir::kRollbackMarker) && world_->backups->CanRestore(id))) {
+        (host.Record().has_replacement() && world_->backups->CanRestore(id))) {
       continue;
     }
     throw Violation(

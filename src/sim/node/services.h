@@ -61,6 +61,7 @@ class Services final : public server::RaftAccess {
   server::LeaseLoop& leases() { return leases_; }
   server::WatchLoop& watches() { return clients_->watch.loop(); }
   server::ScanStats scan_stats() const { return lanes_->stats(); }
+  server::RequestPath& path() { return clients_->path; }
   uint64_t calls_delayed() const { return clients_->admission.delayed_calls(); }
 
  private:

@@ -56,9 +56,7 @@ std::string NewClientId();
 
 inline constexpr char kAdviceWithoutMajority[] =
     "Start the members that are down, or repair the network between them. If a majority is lost "
-    "for good, run 'raftkvctl recover DATA-DIR' on a survivor, or 'raftkvctl site take-over "
-    "DATA-DIR' "
-    "if there is a standby site.";
+    "for good, run 'raftkvctl recover' on a survivor's machine.";
 
 struct CallResult {
   Verdict verdict = Verdict::kFailed;  // never kRetry

@@ -13,7 +13,7 @@ raftkv_library(raftkv_ctl
           ../client/watch_client.cc
           monitor/doctor.cc monitor/history_findings.cc monitor/monitor_cli.cc monitor/overview.cc monitor/top.cc
           monitor/disk_doctor.cc monitor/disk_trial.cc
-          backup/backup_cli.cc backup/backup_commands.cc backup/backup_source.cc backup/recovery_commands.cc
+          backup/backup_cli.cc backup/backup_commands.cc backup/backup_source.cc
           members/member_set.cc members/member_heal.cc members/consent.cc
           backup/backup_target.cc members/member_choice.cc backup/own_series.cc backup/cluster_comparison.cc
           monitor/backup_findings.cc monitor/space_findings.cc
@@ -36,8 +36,14 @@ raftkv_library(raftkv_migrate
   DEPENDS raftkv_ctl)
 target_compile_options(raftkv_migrate PRIVATE ${RAFTKV_TOOL_CODE})
 
+raftkv_library(raftkv_recover
+  SOURCES recover/local_node.cc recover/node_door.cc recover/recover.cc recover/recover_cli.cc
+          recover/situation_text.cc recover/stopped_members.cc
+  DEPENDS raftkv_ctl raftkv_start)
+target_compile_options(raftkv_recover PRIVATE ${RAFTKV_TOOL_CODE})
+
 raftkv_binary(raftkvctl
   SOURCES main.cc
-  DEPENDS raftkv_migrate)
+  DEPENDS raftkv_migrate raftkv_recover)
 target_compile_definitions(raftkvctl PRIVATE RAFTKV_VERSION="${PROJECT_VERSION}")
 target_compile_options(raftkvctl PRIVATE ${RAFTKV_TOOL_CODE})

@@ -267,9 +267,10 @@ int Main(int argc, char** argv) {
   Subcommands* const basic = groups.emplace_back(std::make_unique<Subcommands>()).get();
   AddKeyCommands(&app, &flags, basic);
   AddClusterCommands(&app, &flags, basic);
-  for (const auto add : {AddUndoCommand, AddCoordinationCommands, AddAdminCommands, AddSiteCommands,
-                         AddUpgradeCommands, AddCertsCommands, AddAuthCommands, AddQuotaCommands,
-                         AddMonitorCommands, AddActivityCommands, AddMigrateCommand}) {
+  for (const auto add :
+       {AddUndoCommand, AddCoordinationCommands, AddAdminCommands, AddSiteCommands,
+        AddRecoverCommands, AddUpgradeCommands, AddCertsCommands, AddAuthCommands, AddQuotaCommands,
+        AddMonitorCommands, AddActivityCommands, AddMigrateCommand}) {
     groups.push_back(add(&app));
   }
   basic->Add(&app, "version", {.only_reads = true}, "Print the version of this program",

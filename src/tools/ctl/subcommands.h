@@ -108,6 +108,8 @@ std::unique_ptr<Subcommands> AddActivityCommands(CLI::App* app);
 std::unique_ptr<Subcommands> AddAdminCommands(CLI::App* app);
 // Adds site and prefer-leader (sites/site_cli.cc).
 std::unique_ptr<Subcommands> AddSiteCommands(CLI::App* app);
+// Adds recover, rollback and site take-over (recover/recover_cli.cc). Call it after AddSiteCommands.
+std::unique_ptr<Subcommands> AddRecoverCommands(CLI::App* app);
 // Adds upgrade (upgrade/upgrade_cli.cc).
 std::unique_ptr<Subcommands> AddUpgradeCommands(CLI::App* app);
 // Adds certs, which works on files alone and uses no client or printer (certs_cli.cc).

@@ -16,7 +16,7 @@
 #include "common/identity.h"
 #include "common/url.h"
 #include "common/utf8.h"
-#include "datadir/markers.h"
+#include "datadir/file_names.h"
 #include "datadir/member_roles.h"
 #include "datadir/new_directory.h"
 #include "store/engine/directory_lock.h"

@@ -32,7 +32,7 @@ constexpr uint64_t kOperationsMissed = 50;
 constexpr uint64_t kOperationsAfter = 500;
 constexpr double kOperationsSeconds = 5;
 // What the refusal has to name.
-constexpr const char* kAdvice[] = {"--heal", "member heal"};
+constexpr const char* kAdvice[] = {"--heal", "raftkvctl recover"};
 
 }  // namespace
 
@@ -102,17 +102,22 @@ Wipe::Outcome Wipe::Look(double seconds) {
   Node& node = cluster_->node(victim_);
   Outcome outcome = Outcome::kNeither;
   (void)Until(seconds, [&]() -> Status {
+    const std::string log = cluster_->LogOfThisLife(victim_);
+    const bool advises =
+        std::ranges::all_of(kAdvice, [&log](const char* words) { return log.contains(words); });
     if (const std::optional<int> status = node.process.Ended()) {
-      const std::string log = cluster_->LogOfThisLife(victim_);
-      const auto says = [&log](const char* words) { return log.find(words) != std::string::npos; };
-      const bool refused = WIFEXITED(*status) && WEXITSTATUS(*status) != 0 &&
-                           std::all_of(std::begin(kAdvice), std::end(kAdvice), says);
+      const bool refused = WIFEXITED(*status) && WEXITSTATUS(*status) != 0 && advises;
       if (refused || !cluster_->is_raftkv()) outcome = Outcome::kRefused;
       return Status::Ok();
     }
     etcdserverpb::StatusResponse response;
     const CallResult result = tools::ctl::AskStatus(&client_, node.endpoint, &response);
     if (result.verdict == Verdict::kDone) outcome = Outcome::kServed;
+    if (result.verdict != Verdict::kDone && advises) {
+      cluster_->Kill(victim_);
+      outcome = Outcome::kRefused;
+      return Status::Ok();
+    }
     return FromResult(result, "it does not serve");
   });
   return outcome;

@@ -3,6 +3,7 @@
 import json
 import shutil
 import subprocess
+import time
 
 import pytest
 from backup.backup_files import replace_marks_by_latest
@@ -10,6 +11,7 @@ from harness.backups import QUICK, moment, restored, series_in, values, verified
 from harness.cluster import BIN_DIR
 from harness.tools import raftkvctl, run_raftkvctl
 from harness.wait import wait_until
+from harness.waiting import OLD_DATA, begin_empty, recover, wait_withholds
 
 SHORT = {"backup_full_every": "200ms", "backup_retention": "1s"}
 OLD_TOKEN = ("--initial-cluster-token", "e2e")
@@ -59,7 +61,7 @@ def test_twins_each_use_their_own_backup(make_cluster, tmp_path):
     first = make_cluster(1, backup_to=place, **QUICK).start().nodes[0]
     revision = put_backed_up(first, b"production")
     before_second = moment()
-    second = make_cluster(1, backup_to=place, **QUICK).start().nodes[0]
+    second = begin_empty(make_cluster(1, backup_to=place, **QUICK).nodes[0])
     assert put_backed_up(second, b"staging") == revision
     assert first.status().header.cluster_id == second.status().header.cluster_id
     raftkvctl([second], "snapshot", "save", tmp_path / "second.snap")
@@ -88,24 +90,17 @@ def test_twins_each_use_their_own_backup(make_cluster, tmp_path):
                                      "--to", "last", "--out", tmp_path / "mixed", code=2)
 
 
-@pytest.mark.parametrize("accident", ["empty volume", "empty volume and an older version's backup", "old copy"])
+@pytest.mark.parametrize("accident", ["empty volume", "empty volume and an older version's backup"])
 def test_the_real_backup_outlives_a_node_that_lacks_its_data(make_cluster, tmp_path, accident):
     place = tmp_path / "backup"
     node = make_cluster(1, backup_to=place, **QUICK).start().nodes[0]
-    if accident == "old copy":
-        put_backed_up(node, b"old")
-        node.stop()
-        shutil.copytree(node.data_dir, tmp_path / "copy")
-        node.start().wait_ready()
     put_backed_up(node, b"real")
     node.stop()
     [real] = series_in(place)
     shutil.rmtree(node.data_dir)
-    if accident == "old copy":
-        shutil.copytree(tmp_path / "copy", node.data_dir)
     if "older version" in accident:
         replace_marks_by_latest(place / real["name"])
-    outlive_retention(node.start(**SHORT).wait_ready(), place, real["name"])
+    outlive_retention(begin_empty(node, **SHORT), place, real["name"])
 
     choice = f"--history {real['history']['id']}" if accident == "empty volume" else f"--series {real['name']}"
     [finding] = backup_trouble(node)
@@ -115,6 +110,21 @@ def test_the_real_backup_outlives_a_node_that_lacks_its_data(make_cluster, tmp_p
     if accident == "empty volume":
         (place / real["name"]).rename(tmp_path / "kept")
         wait_until(lambda: node.metric("raftkv_backup_foreign_series") == 0, "the finding goes", 30, poll_s=0.2)
+
+
+def test_the_real_backup_outlives_an_old_copy_of_its_node(make_cluster, tmp_path):
+    place = tmp_path / "backup"
+    node = make_cluster(1, backup_to=place, **QUICK).start().nodes[0]
+    put_backed_up(node, b"old")
+    node.stop()
+    shutil.copytree(node.data_dir, tmp_path / "copy")
+    put_backed_up(node.start().wait_ready(), b"real")
+    node.stop()
+    files = set(place.glob("*/*/*"))
+    wait_withholds(node.start(data_dir=tmp_path / "copy", **SHORT), OLD_DATA)
+    time.sleep(3)  # three times the retention
+    assert set(place.glob("*/*/*")) == files and node.metric("raftkv_rollback_detected") == 1
+    assert restored(place) == {b"k": b"real"}
 
 
 def test_a_line_of_restores_and_recoveries_needs_no_choice_unless_a_parent_goes_on(make_cluster, tmp_path):
@@ -139,14 +149,19 @@ def test_a_line_of_restores_and_recoveries_needs_no_choice_unless_a_parent_goes_
         raftkvctl([node], "undo", "k", *target, "--yes")
         assert node.client.get(b"k") == b"parent"
 
+    put_backed_up(node, b"grandchild")
     node.stop()
     shutil.move(node.data_dir, tmp_path / "grandchild")
     shutil.move(tmp_path / "parent", node.data_dir)
-    late = put_backed_up(node.start().wait_ready(), b"parent went on")
-    wait_until(lambda: {each["level"] for each in backup_trouble(node)} == {"problem"}, "doctor sees the children")
-    assert history_of(tmp_path / "grandchild")["id"] in refusal(place)
+    wait_withholds(node.start(), OLD_DATA)
+    assert restored(place) == {b"k": b"grandchild"}
+    recover(node, "--choose", "keep-old")
+    late = put_backed_up(node, b"parent went on")
+    assert restored(place) == {b"k": b"parent went on"}
+    assert restored(place, "--history", history_of(tmp_path / "grandchild")["id"]) == {b"k": b"grandchild"}
     node.stop()
-    node.start(data_dir=tmp_path / "grandchild").wait_ready()
+    wait_withholds(node.start(data_dir=tmp_path / "grandchild"), OLD_DATA)
+    recover(node, "--choose", "keep-old")
     assert "--history" in raftkvctl([node], "undo", "k", "--rev", late, "--yes", code=1)
 
 

@@ -7,23 +7,34 @@ import shutil
 import time
 
 import pytest
-from harness import auth
+from backup.copies import put_copies_back, take_copies, wait_serves, write
+from harness import auth, start_record
 from harness.backups import QUICK, moment, values, wait_backed_up
 from harness.certificates import Authority
 from harness.cluster import REPO, STEADY
 from harness.etcd_files import ETCD_PROGRAM, use_raftkv
 from harness.tools import member_by_url, members, raftkvctl, run_raftkvctl
 from harness.wait import wait_until
+from harness.waiting import HAS_BACKUP, LOST_DATA, OLD_DATA, SPLIT, start_waiting, wait_withholds
 
 PAGE = (REPO / "docs/operate/bad-days.md").read_text().replace("\\\n", "")
 
 
-def type_page(heading, nodes, meaning, *flags, stdin=b""):
-    """Runs the raftkvctl commands under a heading, with some of their words replaced."""
-    section = PAGE.split(f"## {heading}\n")[1].split("\n## ")[0]
-    commands = re.findall(r"^\$ raftkvctl (.*)$", section, re.MULTILINE)
+def section(heading):
+    return re.split(r"\n##+ ", PAGE.split(f"## {heading}\n")[1])[0]
+
+
+def answer_in(heading):
+    """Returns what the page answers to the question under a heading, or "" if there is none."""
+    return "".join(re.findall(r"^(?:Go on|Which one)\? \[.*\] (\S+)$", section(heading), re.MULTILINE))
+
+
+def type_page(heading, nodes, meaning, *flags):
+    """Runs the raftkvctl commands under a heading, with some of their words replaced, and answers as the page does."""
+    commands = re.findall(r"^\$ raftkvctl (.*)$", section(heading), re.MULTILINE)
     assert commands
-    return "".join(raftkvctl(nodes, *(meaning.get(word, word) for word in shlex.split(command)), *flags, stdin=stdin)
+    return "".join(raftkvctl(nodes, *(meaning.get(word, word) for word in shlex.split(command)), *flags,
+                             stdin=f"{answer_in(heading)}\n".encode(), timeout_s=150)
                    for command in commands)
 
 
@@ -84,7 +95,7 @@ def test_deleted_keys_and_then_the_loss_of_everything(make_cluster, tmp_path):
     node.client.compact(node.client.delete(b"config/", b"config0").header.revision)
     wait_backed_up(node)
     type_page("Prepare for a disaster", [node], meaning)
-    type_page("Keys were deleted or overwritten", [node], meaning, "--backup-key-file", key, stdin=b"y\n")
+    type_page("Keys were deleted or overwritten", [node], meaning, "--backup-key-file", key)
     assert values(node) == state
     wait_backed_up(node)
     node.kill()
@@ -107,7 +118,11 @@ def test_a_member_is_healed_by_one_command_or_by_itself(make_cluster):
         old_id = node.status().header.member_id
         node.stop()
         harm()
-        assert "--heal" in refusal(node)
+        if node.data_dir.exists():
+            said = refusal(node)
+            assert "--heal" in said and "raftkvctl recover" in said
+        else:
+            assert start_waiting(node, LOST_DATA, "--heal", "raftkvctl recover").stop()[0] == 0
         remedy()
         wait_votes_again(cluster, node, old_id)
         assert values(node) == state and len(members(cluster.nodes)) == 3
@@ -199,14 +214,14 @@ def test_members_with_tls_and_logins_heal(make_cluster, tmp_path):
     for i in range(200):
         node.client.put(b"large/%03d" % i, rng.randbytes(500))
     state = values(node)
-    assert not (node.data_dir / "sound").exists()  # after a crash now, the next start would read all data
+    assert "is_sound" not in start_record.read(node.data_dir)  # after a crash now, the next start would read all data
     node.stop()
     [table] = [name for name in node.db_dir.glob("*.sst") if name.stat().st_size > 100_000
                and b"raft_log" not in name.read_bytes()]
     content = bytearray(table.read_bytes())
     content[len(content) // 2] ^= 1
     table.write_bytes(content)
-    assert (node.data_dir / "sound").exists()
+    assert start_record.read(node.data_dir)["is_sound"]
     node.start()
 
     def has_healed():
@@ -229,8 +244,8 @@ def test_a_cluster_of_etcd_is_recovered_and_emptied_members_come_back(make_clust
     # The cluster's id is not the one that their flags lead to.
     for node in (second, third):
         wait_votes(empty(node).start(heal="true"))
-    empty(third).start().wait_for_log("run raftkvctl member heal n3")
-    raftkvctl([survivor, second], "member", "heal", "n3")
+    start_waiting(empty(third), LOST_DATA, "run raftkvctl recover")
+    raftkvctl([survivor, second], "member", "heal", "n3", "--yes")
     wait_votes(third)
     assert values(third) == state
 
@@ -253,14 +268,17 @@ def test_a_running_survivor_recovers_without_a_login_and_the_others_come_back(ma
     seen = survivor.client.put(b"last", b"write").header.revision
     old.kill()
     emptied.kill()
-    assert "may be missing" in type_page("A majority is lost", [], {"/var/lib/raftkv/data": survivor.data_dir})
+    assert "may be missing" in type_page("A majority is lost", [survivor], {})
     survivor.drop_client()
     survivor.wait_ready()
     cluster.metadata = auth.log_in_root(survivor.client).metadata
     assert values(survivor) == {**state, b"last": b"write"}
     assert survivor.client.put(b"k", b"v").header.revision > seen + 1000
 
-    assert "recovered from a lost majority" in refusal(old)
+    # A member that was left out needs no --heal.
+    wait_votes(old.start())
+    assert "recovered from a lost majority" in old.log_text() and list(old.data_dir.glob("set-aside.*/db"))
+    old.stop()
     shutil.rmtree(emptied.data_dir)
     for node in (old, emptied):
         node.start(heal="true")
@@ -275,6 +293,51 @@ def test_a_running_survivor_recovers_without_a_login_and_the_others_come_back(ma
     survivor.client.put(b"k", b"after the last promotion")
     survivor.kill()
     assert wait_until(lambda: auth.outcome(emptied.client.put, b"k", b"w") == "OK", "the others go on alone", 30)
+
+
+def test_the_loss_of_everything_needs_one_command(make_cluster, tmp_path):
+    cluster = make_cluster(3, backup_to=tmp_path / "backup", **QUICK).start()
+    write(cluster, b"kept")
+    cluster.kill()
+    for node in cluster.nodes:
+        shutil.rmtree(node.data_dir)
+    for node in [each.start() for each in cluster.nodes]:
+        wait_withholds(node, HAS_BACKUP)
+    type_page("Everything is lost", [cluster["n1"]], {})
+    wait_serves(cluster.nodes, b"kept")
+
+
+def test_a_rollback_needs_one_command(make_cluster, tmp_path):
+    cluster = make_cluster(3, backup_to=tmp_path / "backup", **QUICK).start()
+    write(cluster, b"old", count=1)
+    take_copies(*cluster.nodes)
+    write(cluster, b"new")
+    cluster.kill()
+    put_copies_back(*cluster.nodes)
+    for node in [each.start() for each in cluster.nodes]:
+        wait_withholds(node, OLD_DATA)
+    heading = "The backup is newer than the members"
+    type_page(heading, [cluster["n1"]], {})
+    wait_serves(cluster.nodes, b"old" if answer_in(heading) == "keep-old" else b"new")
+
+
+def test_a_split_needs_one_command(make_cluster):
+    cluster = make_cluster(3, proxied=True).start()
+    n1, n2, n3 = cluster.nodes
+    write(cluster, b"before", count=1)
+    n2.pause(), n3.pause()
+    wait_until(lambda: n1.metric("etcd_server_has_leader") == 0, "n1 is alone")
+    raftkvctl([n1], "recover", "--yes", timeout_s=150)
+    n1.client.put(b"k", b"alone")
+    n1.pause(), n2.resume(), n3.resume()
+    cluster.leader_of_term.clear()
+    write(cluster, b"together", [n2, n3], count=1)
+    n1.resume()
+    for node in cluster.nodes:
+        wait_withholds(node, SPLIT)
+    heading = "Nodes hold different histories"
+    type_page(heading, [n1], {})
+    wait_serves(cluster.nodes, b"alone" if answer_in(heading) == "keep-n1" else b"together")
 
 
 @pytest.mark.parametrize("running", [True, False])

@@ -13,6 +13,7 @@ from harness.slow_disk import SlowDisk
 from harness.tiers import assert_below
 from harness.tools import raftkvctl, run_raftkvctl
 from harness.wait import wait_until
+from harness.waiting import begin_empty
 
 
 def test_another_member_goes_on_without_a_gap(make_cluster, tmp_path):
@@ -177,8 +178,7 @@ def test_a_cluster_made_anew_with_the_same_flags_does_not_continue_the_old_backu
     moments = {}
     for key in (b"old", b"new"):
         shutil.rmtree(node.data_dir, ignore_errors=True)
-        node.start().wait_ready()
-        wait_backed_up(node)
+        wait_backed_up(node.start().wait_ready() if key == b"old" else begin_empty(node))
         node.client.put(key, b"v")
         moments[key] = moment()
         node.stop()

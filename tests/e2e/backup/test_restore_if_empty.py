@@ -7,7 +7,7 @@ import socket
 import subprocess
 
 import pytest
-from harness import golden, releases
+from harness import golden, releases, start_record
 from harness.auth import NOBODY, log_in_root, outcome
 from harness.backups import QUICK, use_bucket, values, wait_backed_up, wait_for_finding
 from harness.cluster import spawn
@@ -16,6 +16,7 @@ from harness.s3_mock import S3Mock
 from harness.slow_disk import SlowDisk
 from harness.tools import raftkvctl
 from harness.wait import wait_until
+from harness.waiting import begin_empty
 
 
 @pytest.fixture
@@ -88,7 +89,7 @@ def test_a_member_with_data_prevents_it_and_an_old_volume_does_not_mix_later(mak
     n3.start()
     wait_until(lambda: "neither is given up" in cluster.leader([n1, n2]).log_text(), "the leader has met n3", 30)
     assert not n3.ready()
-    raftkvctl([n1, n2], "member", "heal", "n3")
+    raftkvctl([n1, n2], "member", "heal", "n3", "--yes")
     wait_until(lambda: outcome(n3.client.get, b"k") == "OK", "n3 is healed", 40)
     check_serves(cluster, b"new")
 
@@ -106,7 +107,7 @@ def test_members_with_different_backups_or_flags_wait(make, place, tmp_path):
     for flags, reason in (({"backup_to": tmp_path / "stale"}, "has read .*, but n1 has read"),
                           ({"backup_to": tmp_path / "bare"}, "this member finds no backup, but n1"),
                           ({"backup_to": tmp_path / "bare/unmounted"}, "does not exist. Mount"),
-                          ({"restore_if_empty": None}, "this member lacks --restore-if-empty")):
+                          ({"restore_if_empty": None}, "this is a loss, and not a first start")):
         waits(n2.start(**flags), reason)
         assert n2.stop()[0] == 0
     n2.start()
@@ -195,10 +196,12 @@ def test_a_damaged_file_needs_a_flag_which_works_only_once(make, place):
 def test_of_two_histories_the_operator_chooses(make):
     cluster = make(1)
     [node] = cluster.nodes
-    for value in (b"real", b"accident"):
-        node.start(restore_if_empty=None).wait_ready()
-        put(cluster, value)
-        lose(node)
+    node.start(restore_if_empty=None).wait_ready()
+    put(cluster, b"real")
+    lose(node)
+    begin_empty(node, restore_if_empty=None)
+    put(cluster, b"accident")
+    lose(node)
     older = waits(node.start(), r"several histories.*?--restore-history (\w{16})")[1]
     node.stop()
     node.start(restore_history=older)
@@ -257,22 +260,22 @@ def test_members_that_were_added_come_back_too(make):
     lose(n1)
     waits(n1.start(), f"{n2.peer_url} has data")
     lose(n2)
-    n2.start()
     waits(n1, f"also had members at {n2.peer_url}")
-    n1.stop()
-    n1.peer_view = n2.peer_view
-    n1.start()
+    n2.start()  # The flags of n1 don't name it, but the backup does.
     check_serves(cluster, b"v")
 
 
-@pytest.mark.parametrize("left", ["restored.new", "restored"])
+@pytest.mark.parametrize("left", ["start-record.new", "start-record", "restored"])
 def test_a_crash_just_before_the_restored_database_is_in_place_only_delays_it(make, left):
     cluster = make(1).start()
     [node] = cluster.nodes
     put(cluster, b"v")
     lose(node)
     node.data_dir.mkdir()
-    (node.data_dir / left).write_text("1 1 0\n")
+    if left == start_record.FILE:
+        start_record.change(node.data_dir, restore=b"\x08\x01\x10\x01")  # history 1, time 1
+    else:
+        (node.data_dir / left).write_text("1 1 0\n")  # "restored" is what 0.5.0 leaves
     check_serves(cluster.start(), b"v")
 
 

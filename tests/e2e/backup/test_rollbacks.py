@@ -6,6 +6,7 @@ import subprocess
 import time
 
 import pytest
+from harness import start_record
 from harness.backups import QUICK, moment, restored, use_bucket, values, wait_backed_up, wait_for_finding
 from backup.copies import finding, has_set_aside, put_copies_back, take_copies, wait_refuses, wait_serves, write
 from harness.cluster import BIN_DIR
@@ -13,6 +14,7 @@ from harness.s3_mock import S3Mock
 from harness.tiers import assert_below
 from harness.tools import raftkvctl, run_raftkvctl, wait_for_event
 from harness.wait import wait_until
+from harness.waiting import SPLIT, recover, wait_withholds
 
 PRODUCTION = {"heal": "true", "restore_if_empty": "true"}
 
@@ -54,23 +56,23 @@ def test_a_contradicted_member_serves_nothing_and_keeps_its_data(make_cluster, r
         wait_until(lambda: cluster.leader([n1, n2]).metric("raftkv_raft_first_index") > 100, "the log is cut")
     wait_refuses(n3.start(), "another history")
     for asked in (n1, n3):
-        advice = finding(asked, "identity", "problem", "To keep the data of n1, n2")
-        assert "member heal n3" in advice and "recover DATA-DIR' on n3" in advice
+        said = finding(asked, "identity", "problem", "n1, n2: history")
+        assert "n3: history" in said and "Run 'raftkvctl recover'" in said
     assert run_raftkvctl([n1], "doctor").returncode == 1 and n3.metric("raftkv_rollback_detected") == 1
-    wait_serves([n1, n2], b"other")
+    for node in (n1, n2):
+        wait_withholds(node, SPLIT)
     n3.wait_for_log("cause=other_history")
-    wait_until((n3.data_dir / "contradicted").exists, "n3 has stored the contradiction")
+    wait_until(lambda: start_record.read(n3.data_dir).get("is_contradicted"), "n3 has stored the contradiction")
 
     cluster.kill()
     wait_refuses(n3.start(), "another history")
-    wait_serves([n1.start(), n2.start()], b"other")
+    for node in (n1.start(), n2.start()):
+        wait_withholds(node, SPLIT)
     if kept == "majority":
-        raftkvctl([n1], "member", "heal", "n3")
+        finding(cluster.leader([n1, n2]), "identity", "problem", "n3: history")
+        raftkvctl([n1], "member", "heal", "n3", "--yes")
     else:
         raftkvctl([], "recover", n3.data_dir)
-        finding(n3, "identity", "problem", "To keep the data of n1, n2")
-        for name in ("n1", "n2"):
-            raftkvctl([n3], "member", "heal", name)
         wait_until(lambda: has_set_aside(n1) and has_set_aside(n2), "both give up their data", 40)
     wait_serves(cluster.nodes, b"other" if kept == "majority" else b"new")
     assert has_set_aside(n3) == (kept == "majority")
@@ -129,8 +131,9 @@ def test_doctor_names_the_rollback_although_nobody_can_log_in(make):
     for each in cluster.nodes:
         each.start(restore_to=2)
     node.wait_for_log("remove --restore-to")
-    said = raftkvctl([node], "--user", "root:secret", "doctor", code=1)
-    assert "older than its backup" in said and "majority" not in said
+    done = run_raftkvctl([node], "--user", "root:secret", "doctor")
+    said = (done.stdout + done.stderr).decode()
+    assert done.returncode == 1 and "older than its backup" in said and "majority" not in said
 
 
 @pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.journey)])
@@ -152,14 +155,17 @@ def test_a_cluster_that_keeps_old_data_begins_a_history_with_a_raised_revision(m
     revision = roll_back(cluster, cluster.nodes)
     if on_purpose:
         raftkvctl([], "rollback", "accept", node.data_dir)
-    wait_serves([each.start() for each in cluster.nodes[:2]], b"old")
+    started = [each.start() for each in cluster.nodes[:2]]
+    if not on_purpose:
+        for each in started:
+            wait_refuses(each, "older than its backup")
+        finding(node, "rollback", "problem", "older than the backup")
+        recover(node, "--choose", "keep-old")
+        node.wait_for_log("an operator has accepted")
+    wait_serves(started, b"old")
     assert node.status().header.revision > revision
     wait_serves([each.start() for each in cluster.nodes[2:]], b"old")
     history = finding(node, "identity", "ok", "rolled back from")
-    if not on_purpose:
-        finding(node, "rollback", "problem", "older than the backup")
-        wait_for_event(node, "rollback: at")
-        raftkvctl([], "rollback", "accept", node.data_dir)
     finding(node, "rollback", "ok")
     raised = write(cluster, b"later", count=1)
     cluster.kill()
@@ -172,7 +178,9 @@ def test_a_member_that_holds_upgrades_serves_after_a_rollback_and_the_dump_names
     cluster = make(1, hold_upgrades="true")
     [node] = cluster.nodes
     revision = roll_back(cluster, [node])
-    wait_serves([node.start()], b"old")
+    wait_refuses(node.start(), "older than its backup")
+    raftkvctl([], "rollback", "accept", node.data_dir)
+    wait_serves([node], b"old")
     assert write(cluster, b"later", count=1) > revision + 1
     history = finding(node, "identity", "ok", "rolled back from")
     node.stop()
@@ -202,7 +210,7 @@ def test_volumes_that_were_late_once_do_not_serve_again(make, choice):
         each.start()
     if choice:
         wait_refuses(node, "older than its backup")
-        assert "rollback accept" in finding(node, "rollback", "problem", "rollback reject")
+        assert "Run raftkvctl recover" in finding(node, "rollback", "problem", "neither is given up")
         raftkvctl([], "rollback", choice, node.data_dir)
     wait_serves(cluster.nodes, b"not backed up" if choice == "accept" else b"new")
     assert node.status().header.revision > revision
@@ -225,10 +233,14 @@ def test_a_backup_that_hangs_is_compared_once_it_responds(make):
         assert "starts without it" not in follower.log_text()
         store.hang = False
         finding(follower, "rollback", "problem", "older than the backup")
+        for node in cluster.nodes:
+            wait_refuses(node, "older than its backup")
+        raftkvctl([], "rollback", "accept", follower.data_dir)
+        wait_serves(cluster.nodes, b"old")
         assert cluster.wait_converged() > revision
 
 
-@pytest.mark.parametrize("flags", [{}, PRODUCTION], ids=["raises", "waits"])
+@pytest.mark.parametrize("flags", [{}, PRODUCTION], ids=["accepted", "restored"])
 def test_a_member_that_does_not_see_the_backup_does_not_overrule_the_others(make, tmp_path, flags):
     cluster = make(3, **flags)
     n1, n2, n3 = cluster.nodes
@@ -236,13 +248,15 @@ def test_a_member_that_does_not_see_the_backup_does_not_overrule_the_others(make
     for node in (n1, n2):
         node.start(election_timeout=20000)
     n3.start(backup_to=tmp_path / "its own")
+    wait_refuses(n1, "older than its backup")
+    finding(n1, "rollback", "problem", f"waits for {n3.peer_url}")
+    time.sleep(2)  # n3 campaigns twice
+    assert n3.metric("etcd_server_has_leader") == 0
     if flags:
-        wait_refuses(n1, "older than its backup")
-        finding(n1, "rollback", "problem", f"waits for {n3.peer_url}")
-        time.sleep(2)  # n3 campaigns twice
-        assert n3.metric("etcd_server_has_leader") == 0
         n3.stop()
         wait_serves([n3.start(), n1, n2], b"new")
+    else:
+        raftkvctl([], "rollback", "accept", n1.data_dir)
     wait_until(lambda: n3.ready() and n3.status().header.revision > revision, "the revision is raised", 30)
 
 
@@ -257,6 +271,9 @@ def test_a_backup_that_is_mounted_late_is_compared_then(make, place):
     away.rename(place)
     node.resume()
     finding(node, "rollback", "problem", "older than the backup")
+    wait_refuses(node, "older than its backup")
+    raftkvctl([], "rollback", "accept", node.data_dir)
+    wait_serves([node], b"old")
     assert node.status().header.revision > revision
 
 

@@ -9,20 +9,13 @@ from harness.cluster import RESTLESS
 from harness.tiers import assert_below
 from harness.tools import id_text, member_by_url, member_id, raftkvctl
 from harness.wait import wait_until
+from harness.waiting import LOST_DATA, start_waiting
 
 pytestmark = pytest.mark.raftkv_only
 
 
 def lose_directory(node):
     shutil.rmtree(node.data_dir)
-
-
-def wait_refused(node, *words):
-    """Waits until the node has refused to start, with a message that has these words."""
-    code = node.process.wait(20)
-    assert code == 1, code
-    for word in words:
-        assert word in node.log_tail(1500), node.log_tail(1500)
 
 
 def add_anew(node, others):
@@ -48,9 +41,9 @@ def test_a_member_that_lost_its_directory_takes_no_write_away(make_cluster):
     lose_directory(wiped)
 
     behind.start()
-    wiped.start()
-    wait_refused(wiped, "its data directory is gone", "raftkvctl member heal")
+    start_waiting(wiped, LOST_DATA, "its data directory is gone", "raftkvctl recover")
     assert not behind.ready()
+    assert wiped.stop()[0] == 0
 
     # The member with the write is back: nothing is lost, and the operator replaces the other.
     whole.start()
@@ -71,8 +64,7 @@ def test_members_that_joined_later_know_that_the_cluster_has_started(make_cluste
         add_anew(node, cluster.others(node))
     wiped.stop()
     lose_directory(wiped)
-    wiped.start()
-    wait_refused(wiped, "its data directory is gone", "raftkvctl member heal")
+    start_waiting(wiped, LOST_DATA, "its data directory is gone", "raftkvctl recover")
 
 
 def test_state_existing_is_no_way_around(make_cluster):
@@ -80,8 +72,8 @@ def test_state_existing_is_no_way_around(make_cluster):
     wiped = cluster.nodes[1]
     wiped.kill()
     lose_directory(wiped)
-    wiped.start(initial_cluster_state="existing")
-    wait_refused(wiped, "votes in the cluster already", "raftkvctl member heal")
+    start_waiting(wiped, LOST_DATA, "votes in the cluster already", "raftkvctl recover",
+                  initial_cluster_state="existing")
 
 
 @pytest.mark.perf

@@ -3,14 +3,14 @@
 import json
 import random
 import re
-import shlex
 import shutil
 
 import pytest
-from harness import auth, releases
+from harness import auth, releases, start_record
 from harness.backups import QUICK, values, wait_backed_up
 from harness.tools import members, raftkvctl, restore, run_raftkvctl
 from harness.wait import wait_until
+from harness.waiting import HAS_BACKUP, LOST_DATA, SPLIT, recover, start_waiting, wait_withholds
 
 pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(200)]
 
@@ -50,12 +50,9 @@ def wait_for_conflict(*sides):
 
 
 def keep(side):
-    """Types the commands that doctor gives for keeping the data of these nodes."""
-    advice = identity(side[0])["advice"]
-    choice = advice.split(f"To keep the data of {', '.join(node.name for node in side)}: ")[1].split("To keep")[0]
-    for command in re.findall(r"'raftkvctl (?:--endpoints \S+ )?(.*?)'", choice):
-        words = shlex.split(command.replace("DATA-DIR", str(side[0].data_dir)))
-        wait_until(lambda words=words: run_raftkvctl(side, *words).returncode == 0, command, 40, poll_s=0.3)
+    """Keeps the data of these nodes with the command that doctor names."""
+    assert "Run 'raftkvctl recover'" in identity(side[0])["advice"]
+    recover(side[0], "--choose", f"keep-{side[0].name}")
 
 
 def wait_united(cluster, state):
@@ -155,9 +152,11 @@ def test_auto_does_not_take_the_loss_of_all_volumes_for_a_first_start(make_clust
         raftkvctl([], *restoring)
         assert auth.outcome(first.start().wait_ready().client.with_metadata().get, b"k") == auth.NOBODY
     else:
-        first.start(initial_cluster_state="new")
+        start_waiting(first, HAS_BACKUP, "this is a loss, and not a first start", initial_cluster_state="new")
+        recover(first, "--choose", "begin-empty")
         for node in cluster.nodes:
-            node.wait_ready()
+            node.drop_client()
+            assert not node.wait_ready().client.with_metadata().range(b"\0", b"\0").kvs
 
 
 def recover_unseen(survivor, others):
@@ -189,14 +188,17 @@ def test_a_majority_that_went_on_after_a_mistaken_recovery_waits_for_an_operator
             node.start()
     else:
         # On a busy machine an election may come just when they meet the survivor, so let them note their work first.
-        for note in [node.data_dir / "history" for node in rest if story == "wrote before"] * 2:
-            noted = note.read_bytes()
-            wait_until(lambda: note.read_bytes() != noted, "the member notes that it works", 30)
+        for directory in [node.data_dir for node in rest if story == "wrote before"] * 2:
+            noted = start_record.read(directory)["member_note"]
+            wait_until(lambda: start_record.read(directory)["member_note"] != noted,
+                       "the member notes that it works", 30)
         first.start()
     wait_for_conflict([first], rest)
     for node in rest:
         wait_logged(node, "neither is given up automatically")
-    assert values(cluster.leader(rest)) == together and not set_aside(cluster)
+    for node in cluster.nodes:
+        wait_withholds(node, SPLIT)
+    assert not set_aside(cluster)
     assert f"recovered from {parent} at entry" in identity(rest[0])["fact"]
     keep([first] if story == "wrote before" else rest)
     wait_united(cluster, alone if story == "wrote before" else together)
@@ -235,11 +237,11 @@ def test_a_member_that_was_left_out_waits_for_the_recovered_cluster(make_cluster
     state = put(first, b"k", 1)
     second.stop()
     raftkvctl([], "recover", first.data_dir)
-    wait_logged(second.start(), "start decision: wait: waiting to be added")
-    second.stop()
     first.stop()
-    waits = second.log_text().count("waiting for a majority")
-    wait_logged(second.start(heal="true"), "waiting for a majority", waits + 1)
+    # As if it had been stopped between hearing of the recovery and joining.
+    start_record.change(second.data_dir, removal=b"the cluster was recovered from a lost majority without it")
+    start_waiting(second, LOST_DATA, "recovered from a lost majority", "no majority of the other members answers")
+    assert not set_aside(cluster)
     first.start()
     wait_united(cluster, state)
 
@@ -292,7 +294,8 @@ def test_two_damaged_members_take_turns(make_cluster, found_by):
     for node in damaged:
         flip_a_bit(node)
         if found_by == "the start":
-            (node.data_dir / "sound").unlink()
+            assert start_record.read(node.data_dir)["is_sound"]
+            start_record.change(node.data_dir, is_sound=None)
     for node in cluster.nodes:
         node.start()
 

@@ -15,8 +15,10 @@ from harness.cluster import REPO, spawn
 from harness.disk import logged_bytes
 from harness.http import curl, key_path
 from harness.ports import free_port
+from harness.start_record import crc32c
 from harness.tiers import assert_below, generous
 from harness.wait import wait_until
+from harness.waiting import LOST_DATA, start_waiting
 from harness.workload import Workload
 
 pytestmark = pytest.mark.raftkv_only
@@ -380,12 +382,13 @@ def test_deleted_current_is_refused_every_time(single):
     starts_with_its_data(single)
 
 
-def test_deleted_database_is_refused_every_time(single):
+def test_a_node_whose_database_was_deleted_waits_every_time(single):
     single.stop()
     aside = single.data_dir / "aside"
     single.db_dir.rename(aside)
     for _ in range(3):
-        refuses(single, single.data_dir)
+        start_waiting(single, LOST_DATA, str(single.data_dir), "its database (db) is gone")
+        assert single.stop()[0] == 0
     aside.rename(single.db_dir)
     starts_with_its_data(single)
 
@@ -449,16 +452,6 @@ def ldb(node, *args, check=True):
     text = done.stdout.decode() + done.stderr.decode()
     assert not check or done.returncode == 0, f"ldb {args}: {text}"
     return done.stdout.decode()
-
-
-def crc32c(data):
-    """CRC-32C (Castagnoli), as the format documents it."""
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = (crc >> 1) ^ (0x82F63B78 if crc & 1 else 0)
-    return crc ^ 0xFFFFFFFF
 
 
 def test_newer_format_is_refused(single):

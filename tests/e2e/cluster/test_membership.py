@@ -186,7 +186,7 @@ def test_a_member_moves_to_another_address(three):
     identity = id_text(member_id([leader], moved))
     moved.stop()
     moved.peer_port = free_port()
-    raftkvctl([leader], "member", "update", identity, "--peer-urls", moved.peer_url)
+    raftkvctl([leader], "member", "update", identity, "--peer-urls", moved.peer_url, "--yes")
     assert member_by_url([leader], moved.peer_url)["name"] == moved.name
     moved.start().wait_ready()
     # Its vote counts: without it there is no quorum.

@@ -15,6 +15,7 @@ from harness.lease import Leases, Renewals
 from harness.sites import PATIENT, divide, placements, roles, wait_for_roles
 from harness.tools import members, raftkvctl, replace_member, restore, run_raftkvctl
 from harness.wait import wait_until
+from harness.waiting import OLD_DATA, wait_withholds
 from harness.watch import WatchStream
 from harness.workload import Workload
 
@@ -126,7 +127,8 @@ def test_a_takeover_begins_with_the_newest_standby_and_the_backup(make_cluster, 
         wait_until(lambda: attempt(node.status), f"{node} runs", 40)
 
     plan = raftkvctl([], "site", "take-over", stale.data_dir, "--dry-run")
-    assert plan.startswith("n5 has the newest log at the site west") and "unless the continuous backup has them" in plan
+    assert plan.startswith("n5 has the newest log at the site west")
+    assert f"It first takes the newer writes in the backup, up to revision {seen}" in plan
     assert "nothing was changed" in raftkvctl([], "site", "take-over", stale.data_dir, stdin=b"n\n", code=1)
     assert newest.status().leader == 0
     assert "n5 has taken over" in raftkvctl([], "site", "take-over", stale.data_dir, "--yes", timeout_s=120)
@@ -138,8 +140,7 @@ def test_a_takeover_begins_with_the_newest_standby_and_the_backup(make_cluster, 
     wait_for_roles([stale, newest], [], "west", "east")
     wait_backed_up(cluster.leader())
     cluster.kill()
-    east[2].start()
-    wait_until(lambda: "the cluster has gone on without this member" in east[2].log_text(), "n3 waits", 40)
+    wait_withholds(east[2].start(), OLD_DATA)
     east[2].kill()
     for node in (stale, newest):
         node.start()
@@ -164,10 +165,10 @@ def test_a_takeover_does_not_wait_for_a_node_that_has_ended(make_cluster):
     node.pause()
     with ThreadPoolExecutor() as pool:
         said = pool.submit(raftkvctl, [], "site", "take-over", node.data_dir, "--yes", code=1, timeout_s=50)
-        wait_until((node.data_dir / "take-over-request").exists, "the command has asked the node")
+        wait_until((node.data_dir / "request").exists, "the command has asked the node")
         node.kill()
         assert "the node has ended, and nothing was changed" in said.result()
-    assert not (node.data_dir / "take-over-request").exists()
+    assert not (node.data_dir / "request").exists()
 
 
 @pytest.mark.deadline(150)

@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 import pytest
-from backup.copies import put_copies_back, take_copies, wait_serves, write
+from backup.copies import put_copies_back, take_copies, wait_refuses, wait_serves, write
 from harness import releases
 from harness.backups import QUICK, series_in, values, wait_backed_up
 from harness.client import attempt, error_of, op_delete, op_put
@@ -282,7 +282,10 @@ def test_a_rollback_during_a_hold_is_reported(make_cluster, tmp_path, previous):
     revision = write(cluster, b"new")
     node.kill()
     put_copies_back(node)
-    wait_serves([node.start()], b"old")
+    wait_refuses(node.start(), "older than its backup")
+    wait_until(lambda: node.metric("raftkv_rollback_detected") == 1, "the rollback is reported")
+    raftkvctl([], "rollback", "accept", node.data_dir)
+    wait_serves([node], b"old")
     assert write(cluster, b"later", count=1) > revision + 1
     assert len({series["history"]["id"] for series in series_in(place)}) == 2
-    wait_until(lambda: node.metric("raftkv_rollback_detected") == 1, "the rollback is reported")
+    wait_until(lambda: node.metric("raftkv_rollback_detected") == 0, "the accepted rollback is no longer reported")

@@ -9,6 +9,7 @@ import time
 import urllib.request
 
 import pytest
+from harness import start_record
 from harness.auth import DENIED, Auth, enable, log_in, log_in_root, outcome
 from harness.client import attempt
 from harness.cluster import BIN_DIR, STEADY, spawn
@@ -284,7 +285,7 @@ def test_it_survives_kills_at_any_point(make_cluster):
     use_raftkv(cluster)
     # Each life is a little longer, until one gets through.
     life_s = 0.02
-    while not all((node.data_dir / "raftkv/member").exists() for node in cluster.nodes):
+    while not all("name" in start_record.read(node.data_dir / "raftkv") for node in cluster.nodes):
         for node in cluster.nodes:
             assert node.process.poll() in (None, -9), node.log_tail()
             if not node.running:
@@ -327,7 +328,6 @@ def test_etcds_files_in_a_directory_of_raftkv_are_named_as_the_cause(make_cluste
     node.client.put(b"k", b"v")
     node.stop()
     unpack_sample("stopped", other)
-    (node.data_dir / "member").unlink()
     (other.data_dir / "member").rename(node.data_dir / "member")
     assert "etcd's files" in refusal(node, heal="true")
     shutil.rmtree(node.data_dir / "member")

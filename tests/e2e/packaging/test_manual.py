@@ -130,16 +130,16 @@ def test_the_installed_cluster_comes_back_with_one_step_on_each_machine(machines
     members[0].type(console_command("bad-days.md", "Prepare for a disaster"))
     for member in members:
         member.lose_data()
-    [step] = blocks("bad-days.md", "Everything is lost")
+    # With the settings of install.md, the members restore their backup unasked.
     for member in members:
-        member.systemctl(step)
+        member.systemctl(start)
     check_serves("second")
     put_and_back_up("third")
 
     for member in members:
         member.lose_data()
     by_hand = console_command("bad-days.md", "Restore by hand")
-    members[0].systemctl(step, re.search("raftkvd --.*", members[0].type(by_hand))[0])
+    members[0].systemctl(start, re.search("raftkvd --.*", members[0].type(by_hand))[0])
     exports += "export RAFTKVCTL_ENDPOINTS=https://10.0.0.1:2379\n"
     check_serves("third")
     put_and_back_up("fourth")

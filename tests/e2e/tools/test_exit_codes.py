@@ -11,6 +11,7 @@ from harness.tools import raftkvctl, run_raftkvctl
 from harness.wait import wait_until
 
 pytestmark = [pytest.mark.raftkv_only, pytest.mark.deadline(120)]
+LIKE_ETCD = pytest.mark.insecure("has the same settings as an etcd")
 
 
 class ForgottenClient(Background):
@@ -49,8 +50,9 @@ def test_a_snapshot_that_cannot_be_checked_does_not_pass(make_cluster, tmp_path)
 
 @pytest.mark.parametrize("pause_s", [0.01, 1])
 @pytest.mark.parametrize("is_exact", [True, False])
+@LIKE_ETCD
 def test_migrate_once_is_not_done_while_a_client_writes_to_the_source(make_cluster, pause_s, is_exact):
-    source, target = make_cluster(1).start(), make_cluster(1).start()
+    source, target = make_cluster(1).start(), make_cluster(1, initial_cluster_token="target").start()
     if not is_exact:  # A target with a history can't take over the source's revisions.
         raftkvctl(target.nodes, "put", "old", "v")
         raftkvctl(target.nodes, "del", "old")
@@ -62,12 +64,14 @@ def test_migrate_once_is_not_done_while_a_client_writes_to_the_source(make_clust
         assert raftkvctl(target.nodes, "get", "k") == raftkvctl(source.nodes, "get", "k") != ""
 
 
+@LIKE_ETCD
 def test_ctrl_c_does_not_end_a_migration_well_while_a_client_writes(make_cluster):
-    source, target = make_cluster(1).start(), make_cluster(1).start()
+    source, target = make_cluster(1).start(), make_cluster(1, initial_cluster_token="target").start()
     with ForgottenClient(source.nodes[0].client, 0.1):
         assert "done;" not in Migration(source, target).start().expect(FOLLOWING).ctrl_c().ends_with(3)
 
 
+@pytest.mark.insecure("sets up logins by itself")
 def test_a_bundle_that_lacks_a_part_is_written_but_does_not_pass(make_cluster, tmp_path):
     node = make_cluster(1, bcrypt_cost=4).start().nodes[0]
     for command in ("user add root:p", "user add u:p", "auth enable"):
@@ -86,4 +90,5 @@ def test_an_empty_value_is_no_number(command, tmp_path):
     endpoints = ["--endpoints=127.0.0.1:1"] if program == "raftkvctl" else []
     done = subprocess.run([BIN_DIR / program, *endpoints, *arguments, ""], cwd=tmp_path, capture_output=True, text=True,
                           timeout=30, check=False)
-    assert done.returncode == 2 and "an empty value is not a number" in done.stderr, done
+    cause = "'' is no duration" if "lease" in arguments else "an empty value is not a number"
+    assert done.returncode == 2 and cause in done.stderr, done

@@ -121,10 +121,11 @@ def test_every_command_in_the_help_is_tried():
     assert not {name for name in listed if not any(f"{line} ".startswith(f"{name} ") for line in tried)}
 
 
+@pytest.mark.insecure("sets up logins by itself")
 def test_every_command_prints_only_json(make_cluster, tmp_path):
     cluster = make_cluster(1, **STEADY, bcrypt_cost=4, backup_to=tmp_path / "backup", **QUICK).start()
     node, second = cluster.nodes[0], cluster.prepare_node("n2")
-    target = make_cluster(1).start().nodes[0]
+    target = make_cluster(1, initial_cluster_token="target").start().nodes[0]
     words = {"tmp": tmp_path, "source": node.address, "target": target.address, "first": node.peer_url,
              "second": second.peer_url, "unused": f"http://127.0.0.1:{free_port()}"}
     wait_backed_up(node)

@@ -46,8 +46,8 @@ TEST_F(DumpVerifyTest, FilesThatAStartWritesAnew) {
   const std::string notes = Dump({"verify"}).out;
   EXPECT_THAT(notes, HasSubstr("note: files: RocksDB's name for this database is not there"));
   EXPECT_THAT(notes, HasSubstr("note: files: there is no OPTIONS file"));
-  fs::create_directory(directory_ + "/member");
-  ExpectProblem("files", "it is not a file");
+  fs::create_directory(directory_ + "/start-record");
+  ExpectProblem("files", "can't read " + directory_ + "/start-record");
 }
 
 TEST_F(DumpVerifyTest, DamageInTheWalHasItsPlaceAndIsSaidOnce) {

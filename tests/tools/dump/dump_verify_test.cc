@@ -532,7 +532,7 @@ TEST_F(DumpVerifyTest, MarkersAndUnusedFiles) {
   ExpectWhole({"verify"});
   const std::string notes = Dump({"verify"}).out;
   EXPECT_THAT(notes, HasSubstr("note: files: this member was removed from its cluster"));
-  EXPECT_THAT(notes, HasSubstr("note: files: the marker that says"));
+  EXPECT_THAT(notes, HasSubstr("note: files: nothing says that the directory"));
   EXPECT_THAT(notes, HasSubstr("note: files: RocksDB's name for this database is not there"));
 }
 

@@ -5,7 +5,7 @@
 
 namespace raftkv::tools::ctl {
 
-void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
+void BackupCli::AddTo(CLI::App* app, Subcommands* commands) {
   using Context = Subcommands::Context;
   CLI::App* group =
       AddGroup(app, "backup", {.topic = HelpTopic::kBackups},
@@ -70,58 +70,6 @@ void BackupCli::AddBackup(CLI::App* app, Subcommands* commands) {
         ->required();
     AddBackupSourceFlags(command, &source_);
   }
-}
-
-void BackupCli::AddRollback(CLI::App* app, Subcommands* commands) {
-  using Choice = datadir::RollbackChoice::Kind;
-  CLI::App* group =
-      AddGroup(app, "rollback", {.topic = HelpTopic::kBackups},
-               "Choose between the members' data and a newer backup, after the members were "
-               "rolled back to disk snapshots. Run it on one member's machine; it needs no login",
-               "raftkvctl rollback accept /var/lib/raftkv/data");
-  const auto add = [&](const char* name, Choice choice, const char* help, const char* example) {
-    const auto run = [this, choice](const Subcommands::Context& c) {
-      return RunRollback(c.output, data_dir_, choice);
-    };
-    commands->Add(group, name, help, example, run)
-        ->add_option("data-dir,--data-dir", data_dir_, "The member's data directory")
-        ->required();
-  };
-  add("accept", Choice::kAccept,
-      "Keep the members' data, although the backup is newer. If you roll back on purpose, run it "
-      "before the members start. It also clears the alert about a rollback or an automatic restore",
-      "raftkvctl rollback accept /var/lib/raftkv/data");
-  add("reject", Choice::kReject,
-      "Restore the newer backup: the members that are waiting for this choice move their own data "
-      "aside",
-      "raftkvctl rollback reject /var/lib/raftkv/data");
-}
-
-void BackupCli::AddTo(CLI::App* app, Subcommands* commands) {
-  using Context = Subcommands::Context;
-  AddBackup(app, commands);
-  AddRollback(app, commands);
-  CLI::App* recover =
-      commands->Add(app, "recover", {.topic = HelpTopic::kBackups},
-                    "Recover from a loss of quorum: make a surviving member a cluster of one, with "
-                    "every write that it has. Run it on that member's machine; it needs no login",
-                    "raftkvctl recover /var/lib/raftkv/data",
-                    [this](const Context& c) { return RunRecover(c.output, recover_); });
-  recover
-      ->add_option(
-          "data-dir,--data-dir", recover_.data_dirs,
-          "The survivor's data directory; if you give several, the one with the newest log is used")
-      ->required();
-  recover->add_flag("--dry-run", recover_.is_dry_run,
-                    "Change nothing; show where the logs of stopped survivors end, and which "
-                    "writes may be missing");
-  recover->add_flag(
-      "--no-bump-revision", recover_.request.keeps_revisions,
-      "Keep the revision and the key history. Use this only if you restart all clients that watch");
-  recover->add_flag(
-      "--here", recover_.request.ignores_better_survivors,
-      "Recover from this member even if another running survivor has newer writes, or the backup "
-      "shows that the cluster was restored or recovered since this member last ran");
 }
 
 }  // namespace raftkv::tools::ctl

@@ -1,10 +1,9 @@
-// Defines the subcommands for bad days: backup, rollback and recover.
+// Defines the subcommands of `backup`.
 #pragma once
 
 #include <string>
 
 #include "tools/ctl/backup/backup_commands.h"
-#include "tools/ctl/backup/recovery_commands.h"
 #include "tools/ctl/subcommands.h"
 
 namespace raftkv::tools::ctl {
@@ -18,13 +17,8 @@ class BackupCli {
   bool has_secret() const { return !source_.place.s3_secret_key.empty(); }
 
  private:
-  void AddBackup(CLI::App* app, Subcommands* commands);
-  void AddRollback(CLI::App* app, Subcommands* commands);
-
   BackupSourceFlags source_;
   BackupRestoreFlags restore_;
-  RecoverFlags recover_;
-  std::string data_dir_;
 };
 
 }  // namespace raftkv::tools::ctl

@@ -37,7 +37,7 @@ Finding AboutForeignSeries(const raftkvpb::ReportResponse& report,
       series.may_be_lost_data() &&
       std::ranges::any_of(report.rollbacks(), &raftkvpb::BackupTrouble::is_problem);
   const std::string how_to_keep =
-      is_rolled_back ? "run 'raftkvctl rollback accept DATA-DIR'"
+      is_rolled_back ? "run 'raftkvctl rollback accept'"
                      : "move the folder " + series.name() + " out of " + report.backup_place();
   return AboutBackup(
       series.may_be_lost_data() ? Finding::Level::kProblem : Finding::Level::kWarning,

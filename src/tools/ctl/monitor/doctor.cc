@@ -9,6 +9,7 @@
 #include <sstream>
 #include <string_view>
 
+#include "common/errors/wire_texts.h"
 #include "common/formats/moment.h"
 #include "common/formats/terminal.h"
 #include "common/ids/cluster_history.h"
@@ -66,6 +67,7 @@ class Examination {
     Check("access", "client URLs are on loopback, or have TLS and authentication",
           &Examination::Access);
     std::ranges::move(CheckRollbacks(overview_), std::back_inserter(findings_));
+    std::ranges::move(CheckSetAside(overview_), std::back_inserter(findings_));
     Check("settings", "the members report no difference in flags that must be alike",
           &Examination::Settings);
     std::ranges::move(CheckSites(overview_), std::back_inserter(findings_));
@@ -129,7 +131,7 @@ class Examination {
           NameOf(member) + ": " + member.error(),
           "Start it, or check that the other members can reach its peer URL. If it is gone "
           "for good, use 'raftkvctl member replace' while there is a quorum; if only its data is, "
-          "start it with --heal.");
+          "run 'raftkvctl recover' on a member's machine.");
     }
   }
 
@@ -149,18 +151,10 @@ class Examination {
     const std::string counts =
         fmt::format("{} of {} voters answer, and a majority is {}", answering, voters, majority) +
         (stuck == 0 ? "" : fmt::format(", but {} {} stuck", stuck, stuck == 1 ? "is" : "are"));
-    const auto is_standby = [](const MemberOverview& member) {
-      return member.member().is_standby();
-    };
-    if (!has_leader && std::ranges::any_of(overview_.members(), is_standby)) {
-      Problem(
-          "there is no leader; " + counts,
-          "Nothing can be written until a majority runs and its members reach each other. If the "
-          "active site is lost, run 'raftkvctl site take-over DATA-DIR' on a standby's machine.");
-    } else if (!has_leader) {
+    if (!has_leader) {
       Problem("there is no leader; " + counts,
               "Nothing can be written until a majority runs and its members reach each other. If a "
-              "majority is lost for good, run 'raftkvctl recover DATA-DIR' on a survivor.");
+              "majority is lost for good, run 'raftkvctl recover' on a survivor's machine.");
     } else if (answering - stuck <= majority) {
       Warning(counts,
               "One more failure stops all writes. Bring missing members back before you restart "
@@ -442,6 +436,12 @@ int PrintDiagnosis(Client* client, const CallResult& fetched,
     return PrintFindings({{Finding::Level::kProblem, "quorum",
                            "there is no leader: the majority is missing", kAdviceWithoutMajority},
                           NotChecked("all others", "a login needs a leader")},
+                         output, as_json);
+  }
+  if (ReasonOfText(fetched.error) == Reason::kWaits) {
+    return PrintFindings({{Finding::Level::kProblem, "start", EscapeControls(fetched.error),
+                           "That command shows what each member and the backup have."},
+                          NotChecked("all others", "the node serves no data")},
                          output, as_json);
   }
   const int code = Report(fetched, "doctor", output);

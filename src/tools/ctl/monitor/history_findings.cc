@@ -21,14 +21,11 @@ constexpr char kIdentityCheck[] = "identity";
 struct HistorySide {
   ClusterHistory history;
   std::vector<std::string> names;
-  std::string endpoint;
   int64_t revision = 0;
-  bool has_leader = false;
   raft::LogOutline outline = {};  // the longest
 };
 
-void AddToSide(const raftkvpb::ForeignNode& node, const std::string& endpoint,
-               std::vector<HistorySide>* sides) {
+void AddToSide(const raftkvpb::ForeignNode& node, std::vector<HistorySide>* sides) {
   const StatusOr<ClusterHistory> history = DecodeClusterHistory(node.history());
   if (!history.ok()) return;
   const raft::LogOutline outline = raft::LogOutline::Decode(node.log_outline());
@@ -45,27 +42,7 @@ void AddToSide(const raftkvpb::ForeignNode& node, const std::string& endpoint,
   const std::string name = EscapeText(node.name());
   if (std::ranges::count(side->names, name) == 0) side->names.push_back(name);
   std::ranges::sort(side->names);
-  if (side->endpoint.empty()) side->endpoint = endpoint;
   side->revision = std::max(side->revision, node.revision());
-  side->has_leader = side->has_leader || node.has_leader();
-}
-
-std::string HowToKeep(const HistorySide& kept, const std::vector<HistorySide>& sides) {
-  const std::string& name = kept.names.front();
-  const std::string endpoint = kept.endpoint.empty() ? "CLIENT-URL-OF-" + name : kept.endpoint;
-  std::vector<std::string> steps;
-  if (!kept.has_leader) {
-    steps.push_back(
-        "put the data of its other members back, or run 'raftkvctl recover DATA-DIR' on " + name);
-  }
-  for (const HistorySide& other : sides) {
-    if (&other == &kept) continue;
-    for (const std::string& given_up : other.names) {
-      steps.push_back(
-          fmt::format("run 'raftkvctl --endpoints {} member heal {}'", endpoint, given_up));
-    }
-  }
-  return fmt::format("To keep the data of {}: {}.", Join(kept.names, ", "), Join(steps, ", then "));
 }
 
 }  // namespace
@@ -80,11 +57,9 @@ std::vector<Finding> CheckHistories(const raftkvpb::OverviewResponse& overview) 
     node.set_history(report.history());
     node.set_log_outline(report.log_outline());
     node.set_revision(report.status().header().revision());
-    node.set_has_leader(report.status().leader() != 0);
-    AddToSide(node, member.member().clienturls().empty() ? "" : member.member().clienturls(0),
-              &sides);
+    AddToSide(node, &sides);
     for (const raftkvpb::ForeignNode& foreign : report.foreign_nodes()) {
-      AddToSide(foreign, "", &sides);
+      AddToSide(foreign, &sides);
       has_conflict = true;
     }
   }
@@ -105,11 +80,11 @@ std::vector<Finding> CheckHistories(const raftkvpb::OverviewResponse& overview) 
   for (const HistorySide& side : sides) {
     facts.push_back(fmt::format("{}: {}, now at revision {}", Join(side.names, ", "),
                                 DescribeHistory(side.history), side.revision));
-    advice += " " + HowToKeep(side, sides);
   }
-  return {{Finding::Level::kProblem, kIdentityCheck,
-           "the nodes hold different histories. " + Join(facts, "; "),
-           advice + " A healed node keeps its old data in a folder set-aside.TIME."}};
+  return {
+      {Finding::Level::kProblem, kIdentityCheck,
+       "the nodes hold different histories. " + Join(facts, "; "),
+       advice + " Run 'raftkvctl recover' on the machine of one of them to choose which to keep."}};
 }
 
 std::vector<Finding> CheckRollbacks(const raftkvpb::OverviewResponse& overview) {
@@ -126,6 +101,38 @@ std::vector<Finding> CheckRollbacks(const raftkvpb::OverviewResponse& overview) 
   if (!findings.empty()) return findings;
   return {{Finding::Level::kOk, kCheck, "no member reports old copies of data, or a recent restore",
            ""}};
+}
+
+std::vector<Finding> CheckSetAside(const raftkvpb::OverviewResponse& overview) {
+  constexpr char kCheck[] = "set aside";
+  std::vector<Finding> findings;
+  for (const raftkvpb::MemberOverview& member : overview.members()) {
+    for (const raftkvpb::SetAsideData& data : member.report().set_aside()) {
+      const std::string folder = EscapeControls(data.folder());
+      const std::string fact =
+          fmt::format("{} keeps {} ({})", NameOf(member), folder, HumanBytes(data.bytes()));
+      if (!data.has_lost_writes()) {
+        findings.push_back({Finding::Level::kWarning, kCheck,
+                            fact + ", which may have the only copy of some writes",
+                            "To compare it with the cluster's data, use 'raftkv-dump diff'. Delete "
+                            "the folder when you no longer need it."});
+      } else if (data.lost_writes() == 0 && !data.is_log_cut()) {
+        findings.push_back({Finding::Level::kOk, kCheck,
+                            fact + "; the cluster has all its writes, so you can delete it", ""});
+      } else {
+        findings.push_back(
+            {Finding::Level::kWarning, kCheck,
+             fmt::format("{}, with the only copy of {}{} write{}", fact,
+                         data.is_log_cut() ? "at least " : "", data.lost_writes(),
+                         data.lost_writes() == 1 ? "" : "s"),
+             fmt::format("To list them, run 'raftkv-dump log {} --from {}' on that machine.{} "
+                         "Delete the folder when you no longer need them.",
+                         folder, data.from_index(),
+                         data.is_log_cut() ? " 'raftkv-dump changes' has the earlier ones." : "")});
+      }
+    }
+  }
+  return findings;
 }
 
 }  // namespace raftkv::tools::ctl

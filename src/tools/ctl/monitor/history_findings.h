@@ -13,5 +13,7 @@ std::vector<Finding> CheckHistories(const raftkvpb::OverviewResponse& overview);
 
 // Also reports automatic restores.
 std::vector<Finding> CheckRollbacks(const raftkvpb::OverviewResponse& overview);
+// Returns a finding for each folder with data that a member has given up.
+std::vector<Finding> CheckSetAside(const raftkvpb::OverviewResponse& overview);
 
 }  // namespace raftkv::tools::ctl

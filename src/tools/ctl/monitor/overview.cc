@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/errors/wire_texts.h"
 #include "common/formats/moment.h"
 #include "monitor.grpc.pb.h"
 #include "tools/ctl/call.h"
@@ -35,6 +36,7 @@ void AskDirectly(const Client& usual, int64_t ahead_ms, raftkvpb::MemberOverview
         Client(options, usual.clock())
             .Probe(endpoints->front(),
                    Bind<raftkvpb::Monitor>(&raftkvpb::Monitor::Stub::Report, request, &report));
+    if (ReasonOfText(result.error) == Reason::kWaits) member->set_error(result.error);
     if (result.verdict != Verdict::kDone ||
         report.status().header().member_id() != member->member().id())
       return;

@@ -9,7 +9,6 @@
 #include "common/cli/cli11.h"
 #include "common/text.h"
 #include "common/url.h"
-#include "tools/ctl/backup/recovery_commands.h"
 #include "tools/ctl/call.h"
 #include "tools/ctl/members/consent.h"
 #include "tools/ctl/members/member_choice.h"
@@ -110,7 +109,6 @@ class SiteCommands final : public Subcommands {
     for (CLI::App* command : {set, unset})
       command->add_option("members", words_, "The members' names or ids")->required();
     AddSwitch(site);
-    AddTakeover(site);
 
     CLI::App* const prefer = Add(app, "prefer-leader", {.topic = HelpTopic::kMembers},
                                  "Prefer these members or sites as the leader while they are "
@@ -140,23 +138,6 @@ class SiteCommands final : public Subcommands {
         "--force", is_forced_,
         "Switch even if only a majority of the site's members is ready; implies --yes");
     command->add_flag("-y,--yes", is_confirmed_, kYesHelp);
-  }
-
-  void AddTakeover(CLI::App* site) {
-    CLI::App* const command =
-        Add(site, "take-over",
-            "Fail over to this member's site after the active site is lost. First shows which "
-            "writes may be lost. Run it on a standby's machine; it needs no login",
-            "raftkvctl site take-over /var/lib/raftkv/data",
-            [this](const Context& c) { return RunTakeover(c.output, takeover_); });
-    command
-        ->add_option("data-dir,--data-dir", takeover_.data_dir,
-                     "The data directory of a running standby")
-        ->required();
-    CLI::Option* const yes =
-        command->add_flag("-y,--yes", takeover_.is_confirmed, "Don't ask for confirmation");
-    command->add_flag("--dry-run", takeover_.is_dry_run, "Only say what may be lost")
-        ->excludes(yes);
   }
 
   // Sends the change that `make` builds from the list of members, and prints the sites.
@@ -287,7 +268,6 @@ class SiteCommands final : public Subcommands {
   bool is_forced_ = false;
   bool is_confirmed_ = false;
   bool prefers_none_ = false;
-  TakeoverFlags takeover_;
 };
 
 }  // namespace

@@ -43,7 +43,7 @@ Finding CheckLossOfSite(const SitesByName& sites, bool has_leader) {
     return {kWarning, "sites", fact,
             "If a switch was interrupted, it needs a majority at each site. Start their members "
             "or, if one "
-            "site is lost, run 'raftkvctl site take-over DATA-DIR' at the other."};
+            "site is lost, run 'raftkvctl recover' at the other."};
   }
   if (fatal.size() > 1) {
     return {kWarning, "sites", fact,
@@ -77,8 +77,7 @@ Finding CheckStandbyLag(const raftkvpb::OverviewResponse& overview, const std::s
   if (!is_reported) {
     return NotChecked(
         "standby", "no leader has reported the lag of " + name,
-        "If the active site is lost, run 'raftkvctl site take-over DATA-DIR' on a machine of " +
-            name + ".");
+        "If the active site is lost, run 'raftkvctl recover' on a machine of " + name + ".");
   }
   if (least == nullptr) {
     return {

@@ -8,7 +8,7 @@
 
 #include <rocksdb/metadata.h>
 
-#include "datadir/markers.h"
+#include "datadir/start_record.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/commands/directory_command.h"
 #include "tools/dump/describe.h"
@@ -185,8 +185,8 @@ std::string SummaryText(const Json& json) {
 
 // Without the database: what the files say from outside.
 Json ReadOutside(const std::string& path, const std::string& why) {
-  std::string name;
-  std::getline(std::ifstream(path + "/" + datadir::kMemberMarker), name);
+  const StatusOr<datadir::StartRecord> record = datadir::ReadStartRecord(path);
+  const std::string name = record.ok() ? record->name() : "";
   uint64_t tables = 0;
   uint64_t bytes = 0;
   uint64_t blob_files = 0;

@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "datadir/markers.h"
+#include "datadir/start_record.h"
 #include "tools/dump/commands/commands.h"
 #include "tools/dump/read/directory.h"
 #include "tools/dump/read/start_outlook.h"
@@ -76,7 +76,7 @@ class Verifier {
       return Status(Code::kNotFound, path_ + " is not a directory");
     }
     if (fs::is_directory(db_path(), error)) return true;
-    if (!fs::is_regular_file(path_ + "/" + datadir::kMemberMarker, error)) {
+    if (!datadir::HasHeldMember(path_)) {
       return Status(Code::kNotFound,
                     path_ + " has no db (give the node's --data-dir; this is not one)");
     }

@@ -1,14 +1,11 @@
 #include "tools/dump/read/start_outlook.h"
 
-#include <filesystem>
-
-#include "datadir/markers.h"
+#include "datadir/start_record.h"
 
 namespace raftkv::tools::dump {
 
 StatusOr<datadir::Recovered> ForeseeStart(const std::string& path, store::Engine* engine) {
-  std::error_code error;
-  if (std::filesystem::exists(path + "/" + datadir::kRemovedMarker, error)) {
+  if (const auto record = datadir::ReadStartRecord(path); record.ok() && record->has_removal()) {
     return Status(Code::kFailedPrecondition,
                   "this member was removed from its cluster; to join again, it needs an empty "
                   "directory and has to be added as a new member");

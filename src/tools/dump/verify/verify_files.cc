@@ -6,7 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "datadir/markers.h"
+#include "datadir/file_names.h"
+#include "datadir/start_record.h"
 #include "store/files/engine_files.h"
 #include "store/files/manifest_check.h"
 #include "store/files/wal_file_scan.h"
@@ -49,7 +50,7 @@ class FilesVerifier {
     CheckMarkers();
     const bool manifest = CheckCurrent() && CheckManifest();
     CheckUnused();
-    findings_->Done(kFiles, "the node's markers, CURRENT and the MANIFEST");
+    findings_->Done(kFiles, "the start record, CURRENT and the MANIFEST");
     const bool wal = ScanWal();
     result_.may_open = manifest && wal;
     return result_;
@@ -57,22 +58,24 @@ class FilesVerifier {
 
  private:
   void CheckMarkers() {
-    if (Exists(path_ + "/" + datadir::kRemovedMarker)) {
-      Note("removed", "this member was removed from its cluster",
+    const StatusOr<datadir::StartRecord> read = datadir::ReadStartRecord(path_);
+    const datadir::StartRecord record = read.ok() ? *read : datadir::StartRecord();
+    if (!read.ok()) {
+      findings_->Damage(kFiles, {.file = datadir::kStartRecordFile}, read.status().message(),
+                        read.status().code() == Code::kCorruption
+                            ? "a start makes it anew, and learns from the cluster what it said"
+                            : "a start fails");
+    } else if (!record.has_name()) {
+      Note(datadir::kStartRecordFile, "nothing says that the directory has belonged to a node",
+           "a start records that again; it guards against a deleted database only");
+    }
+    if (record.has_removal()) {
+      Note(datadir::kStartRecordFile, "this member was removed from its cluster",
            "a start refuses, for good; the data is as whole as the rest of this report says");
     }
-    if (!Exists(path_ + "/" + datadir::kMemberMarker)) {
-      Note("member", "the marker that says that the directory has belonged to a node is not there",
-           "a start writes it again; it guards against a deleted database only");
-    } else if (!IsFile(path_ + "/" + datadir::kMemberMarker)) {
-      findings_->Damage(kFiles, {.file = "member"}, "it is not a file",
-                        "a start fails, unable to write it");
-    }
-    if (Exists(path_ + "/" + datadir::kDamagedMarker)) {
-      const std::string how = ReadSmallFile(path_ + "/" + datadir::kDamagedMarker);
-      Note(datadir::kDamagedMarker,
-           "the running member found its data damaged: " +
-               store::Printable(how.substr(0, how.find('\n'))),
+    if (record.has_damage()) {
+      Note(datadir::kStartRecordFile,
+           "the running member found its data damaged: " + store::Printable(record.damage()),
            "a start with --heal gets the data from the other members");
     }
     std::error_code error;

@@ -1,4 +1,4 @@
-// Reads and writes the small files in a data directory (markers.h). `env` is as in
+// Reads and writes the small files in a data directory (file_names.h). `env` is as in
 // store::EngineOptions.
 #pragma once
 
@@ -19,12 +19,12 @@ inline rocksdb::Env* EnvOrDefault(rocksdb::Env* env) {
 bool PathExists(const std::string& path, rocksdb::Env* env = nullptr);
 
 // Returns the content of a file, or nothing if it can't be read.
-std::optional<std::string> ReadMarker(const std::string& data_dir, const char* name,
-                                      rocksdb::Env* env = nullptr);
+std::optional<std::string> ReadSmallFile(const std::string& data_dir, const char* name,
+                                         rocksdb::Env* env = nullptr);
 // Replaces a file durably and atomically, unless it has this content already.
-Status WriteMarker(const std::string& data_dir, const char* name, const std::string& content,
-                   rocksdb::Env* env = nullptr);
+Status WriteSmallFile(const std::string& data_dir, const char* name, const std::string& content,
+                      rocksdb::Env* env = nullptr);
 // Removes a file durably, if it exists.
-Status RemoveMarker(const std::string& data_dir, const char* name, rocksdb::Env* env = nullptr);
+Status RemoveSmallFile(const std::string& data_dir, const char* name, rocksdb::Env* env = nullptr);
 
 }  // namespace raftkv::datadir

@@ -1,4 +1,4 @@
-#include "datadir/marker_files.h"
+#include "datadir/small_files.h"
 
 #include <gtest/gtest.h>
 
@@ -21,15 +21,15 @@ class MarkerFileTest : public DirectoryFixture {
 };
 
 TEST_F(MarkerFileTest, WritesReplacesAndLeavesNothingBeside) {
-  ASSERT_TRUE(datadir::WriteMarker(dir_, "member", "n1\n").ok());
+  ASSERT_TRUE(datadir::WriteSmallFile(dir_, "member", "n1\n").ok());
   EXPECT_EQ(Read("member"), "n1\n");
-  ASSERT_TRUE(datadir::WriteMarker(dir_, "member", "n2\n").ok());
+  ASSERT_TRUE(datadir::WriteSmallFile(dir_, "member", "n2\n").ok());
   EXPECT_EQ(Read("member"), "n2\n");
   EXPECT_EQ(std::distance(fs::directory_iterator(dir_), {}), 1);
 }
 
 TEST_F(MarkerFileTest, AnUnwritableDirectoryIsAnError) {
-  const Status status = datadir::WriteMarker(dir_, "missing/member", "n1\n");
+  const Status status = datadir::WriteSmallFile(dir_, "missing/member", "n1\n");
   EXPECT_EQ(status.code(), Code::kIoError);
   EXPECT_NE(status.message().find(dir_ + "/missing/member"), std::string::npos);
 }

@@ -1,4 +1,4 @@
-#include "datadir/marker_files.h"
+#include "datadir/small_files.h"
 
 #include <filesystem>
 
@@ -10,8 +10,8 @@ bool PathExists(const std::string& path, rocksdb::Env* env) {
   return !EnvOrDefault(env)->FileExists(path).IsNotFound();
 }
 
-std::optional<std::string> ReadMarker(const std::string& data_dir, const char* name,
-                                      rocksdb::Env* env) {
+std::optional<std::string> ReadSmallFile(const std::string& data_dir, const char* name,
+                                         rocksdb::Env* env) {
   const std::string path = data_dir + "/" + name;
   // Opening a pipe would wait for ever.
   std::error_code error;
@@ -21,13 +21,13 @@ std::optional<std::string> ReadMarker(const std::string& data_dir, const char* n
   return content;
 }
 
-Status WriteMarker(const std::string& data_dir, const char* name, const std::string& content,
-                   rocksdb::Env* env) {
-  if (ReadMarker(data_dir, name, env) == content) return Status::Ok();
+Status WriteSmallFile(const std::string& data_dir, const char* name, const std::string& content,
+                      rocksdb::Env* env) {
+  if (ReadSmallFile(data_dir, name, env) == content) return Status::Ok();
   return store::ReplaceFile(data_dir + "/" + name, content, env);
 }
 
-Status RemoveMarker(const std::string& data_dir, const char* name, rocksdb::Env* env) {
+Status RemoveSmallFile(const std::string& data_dir, const char* name, rocksdb::Env* env) {
   const std::string path = data_dir + "/" + name;
   if (!PathExists(path, env)) return Status::Ok();
   RAFTKV_RETURN_IF_ERROR(

@@ -1,0 +1,121 @@
+#include "start/decide_doubt.h"
+
+#include <algorithm>
+
+#include "common/mutation.h"
+#include "raft/quorum.h"
+#include "start/rules.h"
+
+namespace raftkv::start {
+namespace {
+
+bool IsClusterOfOne(const Standing& node) {
+  return node.membership.voters == std::set{node.member};
+}
+
+// Such a site has a quorum by itself, so Raft does not tell it of a takeover.
+bool CanServeBesideOtherSite(const Standing& own) {
+  const Membership& members = own.membership;
+  const std::string& site = members.InfoOf(own.member).site;
+  const auto is_here = [&](NodeId id) { return members.InfoOf(id).site == site; };
+  const auto is_elsewhere = [&](NodeId id) {
+    return !is_here(id) && !members.InfoOf(id).site.empty();
+  };
+  return !site.empty() && !members.voters.empty() && raft::HasQuorum(members, is_here) &&
+         std::ranges::any_of(members.All(), is_elsewhere);
+}
+
+bool RulesOutTakeover(const Standing& own, const Standing& other) {
+  if (HoldsOtherHistory(own, other)) return false;
+  const Membership& members = own.membership;
+  const std::string& site = members.InfoOf(other.member).site;
+  if (site != members.InfoOf(own.member).site) return !site.empty();
+  return other.wait == Wait::kNone && members.IsVoter(other.member);
+}
+
+// Returns whether `peer` has acknowledged writes that this member lacks, and that no operator has given up.
+bool IsRival(const Standing& own, const Peer& peer, std::span<const Peer> peers, bool was_rival) {
+  if (!peer.standing || own.is_contradicted || !HoldsOtherHistory(own, *peer.standing))
+    return false;
+  const Standing& other = *peer.standing;
+  const NodeId listed = ListedAt(own.membership, peer.url);
+  if (!listed.none() && listed == IdThatGivesUp(other.history, listed.value())) return false;
+  if (const auto recovery = FindRecoveryWithout(own, other))
+    return WentOnAfter(*recovery, peer, own, peers);
+  // Only the side that was left behind can tell whether it has gone on.
+  if (FindRecoveryWithout(other, own)) return other.wait == Wait::kSplit || other.is_contradicted;
+  // A rival that has begun yet another history has taken its writes along.
+  if (own.history.id != other.history.id) return was_rival;
+  return !own.history.id.none() &&
+         SharedTo(other, own) < std::min(other.last_write.index, other.outline.commit);
+}
+
+}  // namespace
+
+Wait Doubts::wait() const {
+  if (Mutated(Mutation::kDoubtsIgnored)) return Wait::kNone;
+  if (by_answers || !rivals.empty()) return Wait::kSplit;
+  return of_other_site ? Wait::kOtherSite : Wait::kNone;
+}
+
+Urls UrlsOnlyInFlags(const Standing& own, const Flags& flags) {
+  if (!own.membership.IsVoter(own.member)) return {};
+  std::set<std::string> known;
+  for (const std::string& url : backup::PeerUrlsOf(own.membership))
+    known.insert(backup::AddressOf(url));
+  Urls urls;
+  size_t unknown = 0;
+  for (const ClusterMember& member : flags.members) {
+    if (member.name == flags.name || own.membership.Contains(member.id) ||
+        known.contains(backup::AddressOf(member.peer_urls.front()))) {
+      continue;
+    }
+    ++unknown;
+    AddUrls(member.peer_urls, flags.peer_urls, &urls);
+  }
+  return 2 * unknown >= flags.members.size() ? urls : Urls();
+}
+
+Doubts DoubtsAtStart(const Standing& own, const Flags& flags, const StartRecord& record) {
+  return {CanServeBesideOtherSite(own),
+          !UrlsOnlyInFlags(own, flags).empty(),
+          {record.rivals().begin(), record.rivals().end()}};
+}
+
+Doubts ReviseDoubts(Doubts doubts, const Standing& own, const Flags& flags,
+                    std::span<const Peer> peers) {
+  // An operator has healed, removed or added the member at that address since.
+  std::erase_if(doubts.rivals, [&own](const StartRecord::Rival& rival) {
+    return ListedAt(own.membership, rival.peer_url()).value() != rival.listed_as();
+  });
+  doubts.of_other_site = doubts.of_other_site && CanServeBesideOtherSite(own);
+  doubts.by_answers = false;
+  const Urls only_in_flags = UrlsOnlyInFlags(own, flags);
+  for (const Peer& peer : peers) {
+    if (!peer.standing) continue;
+    const Standing& other = *peer.standing;
+    if (RulesOutTakeover(own, other)) doubts.of_other_site = false;
+    // Nodes that were restored from one file are alike until each has committed an id.
+    const bool is_other_cluster =
+        HoldsOtherHistory(own, other) ||
+        (IsClusterOfOne(own) && IsClusterOfOne(other) && other.run != own.run);
+    if (is_other_cluster && std::ranges::contains(only_in_flags, peer.url))
+      doubts.by_answers = true;
+
+    // Only a member that has met a rival itself names it, so two members can't keep each other waiting.
+    if (!is_other_cluster && other.wait == Wait::kSplit && !other.why.empty())
+      doubts.by_answers = true;
+
+    const auto known = std::ranges::find(doubts.rivals, peer.url, &StartRecord::Rival::peer_url);
+    if (!IsRival(own, peer, peers, known != doubts.rivals.end())) {
+      if (known != doubts.rivals.end()) doubts.rivals.erase(known);
+    } else if (known == doubts.rivals.end()) {
+      StartRecord::Rival& rival = doubts.rivals.emplace_back();
+      rival.set_peer_url(peer.url);
+      rival.set_listed_as(ListedAt(own.membership, peer.url).value());
+    }
+  }
+  return doubts;
+}
+
+}  // namespace raftkv::start

@@ -1,0 +1,186 @@
+// What `raftkvctl recover` finds and offers, and when a running member doubts its cluster.
+
+#include "start/assess.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "start/decide_doubt.h"
+#include "start/rules.h"
+
+namespace raftkv::start {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+// 1 to 3 are at the active site, and 4 to 6 at its standby.
+class AssessTest : public ::testing::Test {
+ protected:
+  AssessTest() {
+    for (uint64_t i = 1; i <= 6; ++i) {
+      (i <= 3 ? members_.voters : members_.learners).insert(NodeId(i));
+      members_.info[NodeId(i)] = {{"u" + std::to_string(i)}, false, i <= 3 ? "east" : "west"};
+    }
+  }
+
+  Standing& Runs(uint64_t id, uint64_t last, uint64_t term = 2) {
+    Standing standing{"n" + std::to_string(id), NodeId(id), members_.InfoOf(NodeId(id)).peer_urls,
+                      FoundedHistory(ClusterId(7), {{NodeId(1), 50}})};
+    standing.last = standing.last_write = {Index(last), Term(term)};
+    standing.outline.commit = Index(last);
+    standing.membership = members_;
+    running_[id] = {standing.peer_urls.front()};
+    return running_[id].standing.emplace(standing);
+  }
+  void Leads(uint64_t id, Standing* standing) {
+    standing->leader = NodeId(id);
+    for (const auto& [member, info] : standing->membership.info)
+      running_[id].members.push_back(
+          {member, "n" + std::to_string(member.value()), info.peer_urls});
+  }
+
+  std::vector<Peer> PeersOf(uint64_t id) const {
+    std::vector<Peer> peers;
+    for (uint64_t other = 1; other <= 6; ++other) {
+      if (other == id) continue;
+      peers.push_back(running_.contains(other) ? running_.at(other)
+                                               : Peer{"u" + std::to_string(other)});
+    }
+    return peers;
+  }
+  StatusOr<raftkvpb::Situation> At(uint64_t id, const RecoverRequest& wish = {}) const {
+    Survey survey{.nodes = PeersOf(id), .going_alone = going_alone_};
+    survey.nodes.insert(survey.nodes.begin(), running_.at(id));
+    return Assess(survey, wish);
+  }
+  // Returns the plan of a takeover, or why it is refused.
+  std::string TakeoverAt(uint64_t id) const {
+    RecoverRequest wish;
+    wish.set_offers_only_going_on(true);
+    wish.set_is_takeover(true);
+    const auto situation = At(id, wish);
+    if (!situation.ok()) return situation.status().message();
+    std::string plan;
+    for (const std::string& effect : situation->choices(0).effects()) plan += effect + "\n";
+    return plan;
+  }
+  std::vector<std::string> ChoicesAt(uint64_t id) const {
+    std::vector<std::string> names;
+    const raftkvpb::Situation situation = At(id).value();
+    for (const auto& choice : situation.choices())
+      names.push_back(choice.name() + (choice.is_default() ? "!" : ""));
+    return names;
+  }
+
+  Membership members_;
+  std::map<uint64_t, Peer> running_;
+  std::string going_alone_;
+};
+
+TEST_F(AssessTest, EveryMemberChoosesTheSameOneWithTheNewestLog) {
+  Runs(4, 30, /*term=*/1);
+  Runs(5, 20);
+  Runs(6, 20);
+  for (const uint64_t asked : {4, 5, 6}) {
+    EXPECT_THAT(TakeoverAt(asked), HasSubstr("n5 has the newest log"));
+    EXPECT_THAT(ChoicesAt(asked), ElementsAre("keep-n5!"));
+  }
+  EXPECT_THAT(TakeoverAt(4), HasSubstr("Writes that it lacks will be lost"));
+}
+
+TEST_F(AssessTest, ASilentStandbyIsNamedAndTheOthersMustStillRespond) {
+  Runs(4, 20);
+  Runs(5, 20);
+  EXPECT_THAT(TakeoverAt(4), HasSubstr("may have newer writes: u6\n"));
+  EXPECT_THAT(At(4)->choices(0).steps(0).peer_urls(), ElementsAre("u5"));
+}
+
+TEST_F(AssessTest, ATakeoverIsRefusedWhileTheActiveSiteWorksOrHasNewerWrites) {
+  Runs(4, 20);
+  Runs(1, 21);
+  EXPECT_THAT(TakeoverAt(4), HasSubstr("the survivor n1 (u1) has newer writes"));
+  EXPECT_THAT(ChoicesAt(4), ElementsAre("keep-n1!"));
+  Leads(1, &Runs(1, 20));
+  EXPECT_THAT(TakeoverAt(4), HasSubstr("use raftkvctl site switch"));
+}
+
+TEST_F(AssessTest, ADamagedMemberOrOneWithoutASiteDoesNotTakeOver) {
+  Runs(4, 20).is_damaged = true;
+  EXPECT_THAT(TakeoverAt(4), HasSubstr("no intact member"));
+  Runs(5, 20);
+  EXPECT_THAT(TakeoverAt(4), HasSubstr("n5 has the newest log"));
+  Runs(5, 20).membership.info[NodeId(5)].site.clear();
+  EXPECT_THAT(TakeoverAt(5), HasSubstr("n5 has no site"));
+}
+
+TEST_F(AssessTest, NobodyGoesOnWhileAnotherMemberRestartsToDoSo) {
+  Runs(4, 20);
+  Runs(5, 30);
+  going_alone_ = "u5";
+  EXPECT_THAT(TakeoverAt(4), HasSubstr("n5 has the newest log"));
+  running_.erase(5);
+  EXPECT_THAT(TakeoverAt(4), HasSubstr("the member at u5 has just begun to take over"));
+  EXPECT_THAT(ChoicesAt(4), ElementsAre());
+}
+
+TEST_F(AssessTest, AMajorityThatIsElectingGetsTimeAndNoDefault) {
+  Runs(1, 20);
+  Runs(2, 20);
+  EXPECT_TRUE(At(1)->is_busy());
+  EXPECT_THAT(ChoicesAt(1), ElementsAre("keep-n1"));
+}
+
+TEST_F(AssessTest, OfTwoSidesTheDefaultIsOnlyOneThatLosesNoWrite) {
+  Leads(1, &Runs(1, 20));
+  Standing& alone = Runs(4, 22);
+  alone.history =
+      RecoveredHistory(alone.history, {Index(15), Term(2)}, 1000, ClusterId(8), HistoryId(9));
+  Leads(4, &alone);
+  EXPECT_THAT(ChoicesAt(1), ElementsAre("keep-n1", "keep-n4"));
+  EXPECT_THAT(At(1)->choices(1).effects(0), HasSubstr("writes of n1 in entries 16 to 20"));
+  alone.last_write.index = Index(15);
+  EXPECT_THAT(ChoicesAt(1), ElementsAre("keep-n1!", "keep-n4"));
+}
+
+TEST_F(AssessTest, ASiteThatStartsColdDoubtsUntilItMeetsTheOtherOrAMemberThatServes) {
+  const Standing own = Runs(1, 20);
+  const Doubts at_start = DoubtsAtStart(own, {}, {});
+  const auto wait = [&] { return ReviseDoubts(at_start, own, {}, PeersOf(1)).wait(); };
+  Runs(2, 20).wait = Wait::kOtherSite;
+  EXPECT_EQ(wait(), Wait::kOtherSite);
+  Runs(4, 20);
+  EXPECT_EQ(wait(), Wait::kNone);
+  running_.erase(4);
+  Runs(3, 20);
+  EXPECT_EQ(wait(), Wait::kNone);
+  EXPECT_EQ(DoubtsAtStart(Runs(4, 20), {}, {}).wait(), Wait::kNone)
+      << "a standby can't serve alone";
+}
+
+TEST_F(AssessTest, ARivalCountsUntilItsPlaceIsGivenToANewMember) {
+  Standing own = Runs(1, 20);
+  own.outline.lineage =
+      raft::Lineage().With({Index(1), Term(1), 11}).With({Index(10), Term(2), 22});
+  Runs(3, 15, /*term=*/1).outline.lineage = raft::Lineage().With({Index(1), Term(1), 11});
+  const Doubts met = ReviseDoubts({}, own, {}, PeersOf(1));
+  EXPECT_EQ(met.wait(), Wait::kSplit);
+  running_.erase(3);
+  EXPECT_EQ(ReviseDoubts(met, own, {}, PeersOf(1)).wait(), Wait::kSplit);
+  own.membership.voters.erase(NodeId(3));
+  EXPECT_EQ(ReviseDoubts(met, own, {}, PeersOf(1)).wait(), Wait::kNone);
+}
+
+TEST_F(AssessTest, FlagsThatAreMerelyOutOfDateRaiseNoDoubt) {
+  const Standing own = Runs(1, 20);
+  Flags flags{
+      .name = "n1",
+      .members = {
+          {NodeId(1), "n1", {"u1"}}, {NodeId(2), "n2", {"u2"}}, {NodeId(70), "gone", {"u7"}}}};
+  EXPECT_THAT(UrlsOnlyInFlags(own, flags), ElementsAre());
+  flags.members[1] = {NodeId(80), "other", {"u8"}};
+  EXPECT_THAT(UrlsOnlyInFlags(own, flags), ElementsAre("u8", "u7"));
+}
+
+}  // namespace
+}  // namespace raftkv::start
