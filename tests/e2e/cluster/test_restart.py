@@ -152,10 +152,13 @@ def test_systemd_hears_of_a_member_only_once_it_works(make_cluster):
     node, second, third = cluster.nodes
     with systemd_of(node) as systemd:
         node.start().wait_for_log("waiting for")
-        assert messages_so_far(systemd) == []
+        assert b"STATUS=a new cluster starts once" in systemd.recv(100)
+        assert all(b"STATUS=" in message for message in messages_so_far(systemd))
         second.start()
         third.start()
-        assert systemd.recv(100) == b"READY=1"
+        while b"STATUS=" in (message := systemd.recv(100)):
+            pass
+        assert message == b"READY=1"
         cluster.wait_ready().stop()
         messages_so_far(systemd)
         wait_alive(node.start())

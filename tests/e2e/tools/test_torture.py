@@ -39,6 +39,7 @@ if [ -e "$started" ] && [ ! -e "$data" ]; then
     case $flag in
       --initial-cluster=*) flag=--initial-cluster=$name=$url ;;
       --initial-cluster-state=*) flag=--initial-cluster-state=new ;;
+      --backup-*) continue ;;  # the backup would tell it of its cluster
     esac
     set -- "$@" "$flag"
   done
