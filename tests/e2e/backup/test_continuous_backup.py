@@ -236,4 +236,8 @@ def test_a_wrong_clock_of_a_single_node_has_no_lasting_effect(make_cluster, days
             wait_until(lambda: node.client.status().raftIndex > applied, "the node has noted the new time")
         node.client.put(b"k", value.encode())
         moments[value] = moment()
-    assert {value: value_at(node, when) for value, when in moments.items()} == {value: value for value in moments}
+    assert value_at(node, moments.pop("mended")) == "mended"
+    # The time of the write between these moments is an estimate, so each has to be confirmed.
+    for value, when in moments.items():
+        refusal = raftkvctl([node], "get", "k", "--at", when, code=1)
+        assert value_at(node, refusal.split("give --at ")[1].strip()) == value
