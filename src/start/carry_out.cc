@@ -108,6 +108,7 @@ StatusOr<Outcome> CarryOut(Door* door, const Choice& agreed, const RecoverReques
   while (true) {
     door->Pause(kPollPauseMs);
     StatusOr<Situation> now = AskForSurvey(door, wish, /*skips_backup=*/true);
+    const bool is_busy = now.ok() && now->is_busy();
     if (now.ok()) {
       outcome.situation = *std::move(now);
       outcome.is_done = HaveAllArrived(agreed, outcome.situation);
@@ -124,7 +125,6 @@ StatusOr<Outcome> CarryOut(Door* door, const Choice& agreed, const RecoverReques
         stepped_ms = door->SteadyMs();
       }
     }
-    const bool is_busy = outcome.situation.is_busy() && now.ok();
     if (door->SteadyMs() - changed_ms > (is_busy ? kBusyPatienceMs : kIdlePatienceMs))
       return outcome;
   }

@@ -91,6 +91,7 @@ StatusOr<JoinedCluster> AskToJoin(const std::vector<Url>& ask, const std::stop_t
   const MemberIdentity identity;
   RAFTKV_ASSIGN_OR_RETURN(facts.peers, RecoveryCalls(identity, {}, {}, {}, stop).Ask(questions));
   const start::Decision decision = start::Decide(facts);
+  if (decision.action == start::Action::kWait) return start::ErrWaits(decision.wait);
   if (decision.action != start::Action::kJoin) return Status(decision.code, decision.why);
   const start::Peer& peer = facts.peers->at(decision.peer);
   return JoinedCluster{peer.standing->history.cluster,
@@ -142,8 +143,7 @@ TEST(AskToJoin, OneThatVotesHasLostItsDirectory) {
   knows.members.back().learner = false;
   AskedMember leader(knows);
   const auto joined = AskToJoin({leader.url()});
-  EXPECT_EQ(joined.status().code(), Code::kCorruption);
-  EXPECT_NE(joined.status().message().find("member heal"), std::string::npos);
+  EXPECT_EQ(joined.status(), start::ErrWaits(start::Wait::kLostData));
 }
 
 // Whether nobody is there or somebody does not answer.

@@ -161,15 +161,22 @@ TEST_F(RaftLoopTest, OnlyALeaderChangesMembers) {
 }
 
 TEST_F(RaftLoopTest, AChangeThatCantBeCommittedInTimeIsUnknown) {
-  options_.request_timeout = milliseconds(60);
-  LoopNode node(dir_, 1, options_);
-  ASSERT_TRUE(node.PutsAtLast());
-  const auto add_voter = [](const ClusterView& view) -> StatusOr<Membership> {
-    Membership target = view.membership;
-    target.voters.insert(NodeId(2));  // of which nobody hears
-    return target;
-  };
-  auto first = node.Change(add_voter);
+  options_.request_timeout = seconds(1);
+  SilentPeer follower(NodeId(2));
+  LoopNode node(dir_, 2, options_, {{2, follower.port()}});
+  node.Hear(NodeId(2), Term(5), raft::Heartbeat{});
+  node.Hear(NodeId(2), Term(5), raft::TimeoutNow{});
+  ASSERT_TRUE(follower.WaitFor([](const auto& frame) { return frame.has_vote_request(); }));
+  node.Hear(NodeId(2), Term(6), raft::VoteResponse{.granted = true});
+  ASSERT_TRUE(follower.WaitFor([](const auto& frame) { return frame.has_append_request(); }));
+  // The follower takes the leader's first entry, and no later one.
+  node.Hear(NodeId(2), Term(6), raft::AppendResponse{.match = Index(1)});
+  const auto end = std::chrono::steady_clock::now() + kPatience;
+  while (node.store().applied().position.index.none()) {
+    ASSERT_LT(std::chrono::steady_clock::now(), end) << "it does not lead";
+    std::this_thread::sleep_for(options_.tick);
+  }
+  auto first = node.Change(Add(8));
   auto second = node.Change(Add(7));
   EXPECT_EQ(Await(std::move(first)).status().code(), Code::kOutcomeUnknown);
   const Status waited = Await(std::move(second)).status();
