@@ -186,7 +186,9 @@ void Supervisor::OnCleanStop() {
 // The member goes on until the leader has replaced it, and then learns of its removal. The leader
 // makes one change after the other, so damaged members can't leave at the same time.
 void Supervisor::HealIfDue(const MemberView& view) {
-  if (!flags_.heals || view.leader.none() || world_->SteadyMs() < next_heal_ms_) return;
+  // Handing leadership over gives nothing up, so it needs no --heal.
+  if (!flags_.heals && view.leader != started_.standing.member) return;
+  if (view.leader.none() || world_->SteadyMs() < next_heal_ms_) return;
   const Standing own = StandingAt(view);
   if (!own.is_damaged) return;
   next_heal_ms_ = world_->SteadyMs() + kHealRetryMs;
@@ -209,6 +211,7 @@ void Supervisor::HealIfDue(const MemberView& view) {
     healed = world_->AskToHeal(peer, {flags_.peer_urls, fresh_id_, false, own.member});
     break;
   }
+  if (!flags_.heals) return;
   if (healed.ok()) {
     LogEvent(EventKind::kRepair, LogLevel::kWarning, "healing this member: its data is damaged");
   } else if (!std::exchange(has_logged_heal_wait_, true)) {

@@ -304,7 +304,7 @@ TEST(Histories, ALeaderThatComesBackWithItsMemoryReportsTheRollback) {
 TEST(Histories, AStartFindsBackupsByClusterIdOrAddress) {
   Shipping s;
   const auto count = [&s](ClusterId cluster, const std::string& url) {
-    return FindBackupsOf(*ReadAllEnds(&s.place, cluster), cluster, {url}).size();
+    return FindBackupsOf(*ReadOtherOutlines(&s.place, /*own=*/""), cluster, {url}).size();
   };
   s.Put();
   EXPECT_EQ(count(kCluster, s.peer_url), 0u);
