@@ -15,7 +15,7 @@ from harness.cluster import REPO, STEADY
 from harness.etcd_files import ETCD_PROGRAM, use_raftkv
 from harness.tools import member_by_url, members, raftkvctl, run_raftkvctl
 from harness.wait import wait_until
-from harness.waiting import HAS_BACKUP, LOST_DATA, OLD_DATA, SPLIT, start_waiting, wait_withholds
+from harness.waiting import HAS_BACKUP, LOST_DATA, OLD_DATA, SPLIT, recover, start_waiting, wait_withholds
 
 PAGE = (REPO / "docs/operate/bad-days.md").read_text().replace("\\\n", "")
 
@@ -327,7 +327,7 @@ def test_a_split_needs_one_command(make_cluster):
     write(cluster, b"before", count=1)
     n2.pause(), n3.pause()
     wait_until(lambda: n1.metric("etcd_server_has_leader") == 0, "n1 is alone")
-    raftkvctl([n1], "recover", "--yes", timeout_s=150)
+    recover(n1, "--yes")
     n1.client.put(b"k", b"alone")
     n1.pause(), n2.resume(), n3.resume()
     cluster.leader_of_term.clear()

@@ -14,6 +14,7 @@ from harness.s3_mock import S3Mock
 from harness.sites import divide, wait_for_roles
 from harness.tools import members, raftkvctl, replace_member, run_raftkvctl
 from harness.wait import wait_until
+from harness.waiting import recover
 
 
 @pytest.fixture
@@ -25,10 +26,6 @@ def place(tmp_path):
 @pytest.fixture
 def make(make_cluster, place):
     return lambda size, **flags: make_cluster(size, backup_to=place, **QUICK, **flags)
-
-
-def recover(node, *flags, **options):
-    return raftkvctl([node], "recover", *flags, timeout_s=150, **options)
 
 
 def choices(node, *expected):
