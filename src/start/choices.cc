@@ -357,7 +357,7 @@ StatusOr<Choice> ChooseToKeep(const Survey& survey, std::span<const Side> sides,
 }
 
 Choice ChooseToHeal(const Survey& survey, const Side& side, const ClusterMember& member) {
-  const std::string name = member.name.empty() ? member.peer_urls.front() : member.name;
+  const std::string& name = member.name;
   Choice choice = NewChoice("heal-" + name, "Give " + name + " a fresh copy of the data");
   Say("Choose this if its data is damaged or gone. No write is lost. Start " + name +
           " afterwards, and it sets its old data aside and joins.",
