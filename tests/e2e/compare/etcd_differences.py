@@ -139,8 +139,8 @@ DIFFERENCES = (
     # What is missing or added.
     Difference("lacks the v2 API and `Maintenance.Downgrade`", ("Maintenance/Downgrade",), is_not_sent=_always),
     Difference("gRPC reflection, and gRPC services of its own", (
-        "ServerReflection/", "Monitor/", "Activity/", "Revisions/", "Rules/", "Recovery/", "Sites/", "Upgrade/"),
-        is_not_sent=_always),
+        "ServerReflection/", "Monitor/", "Activity/", "Revisions/", "Rules/", "Recovery/", "Sites/", "Upgrade/",
+        "Members/"), is_not_sent=_always),
 
     # What raftkv refuses.
     Difference("an unknown enum number in a compare, in a watch's filters or in an alarm",
