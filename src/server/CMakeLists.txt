@@ -33,7 +33,7 @@ raftkv_library(raftkv_replica
 
 # The work that a member does by itself, which the simulator also runs.
 raftkv_library(raftkv_jobs
-  SOURCES view/local_member.cc space/space_watch.cc space/spare_inodes.cc jobs/member_jobs.cc upkeep/auto_compactor.cc
+  SOURCES view/local_member.cc space/space_watch.cc jobs/member_jobs.cc upkeep/auto_compactor.cc
           upkeep/catch_up_hold.cc upkeep/member_record.cc upkeep/merges.cc
           upkeep/replica_check.cc upkeep/session_limits_request.cc upkeep/timekeeper.cc upkeep/upkeep.cc
           upkeep/upkeep_plan.cc snapshot/backup.cc snapshot/snapshot_store.cc snapshot/token_bucket.cc

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/events/events.h"
+#include "common/files/spare_inodes.h"
 #include "common/log.h"
 
 namespace raftkv::server {
@@ -24,14 +25,15 @@ SpaceWatch::SpaceWatch(uint64_t reserve_bytes, LocalMember* member, int64_t quot
                        const std::string& real_directory)
     : reserve_bytes_(reserve_bytes),
       quota_bytes_(quota_bytes > 0 ? static_cast<uint64_t>(quota_bytes) : UINT64_MAX),
-      member_(member) {
+      member_(member),
+      real_directory_(real_directory) {
   if (const StatusOr<uint64_t> free = member_->FreeBytes(); free.ok()) free_bytes_ = *free;
-  if (!real_directory.empty()) spare_inodes_.emplace(real_directory);
   CountFreeInodes();
 }
 
 void SpaceWatch::CountFreeInodes() {
-  const std::optional<Inodes> counted = spare_inodes_ ? spare_inodes_->Balance() : std::nullopt;
+  const std::optional<Inodes> counted =
+      real_directory_.empty() ? std::nullopt : BalanceSpareInodes(real_directory_);
   if (counted) reserved_inodes_ = counted->reserve;
   free_inodes_ = counted ? counted->free : UINT64_MAX;
 }

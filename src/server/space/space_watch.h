@@ -14,8 +14,8 @@
 #include <optional>
 #include <string>
 
+#include "common/files/inodes.h"
 #include "common/status.h"
-#include "server/space/spare_inodes.h"
 #include "server/view/local_member.h"
 
 namespace raftkv::server {
@@ -66,7 +66,7 @@ class SpaceWatch {
   std::mutex mutex_;               // held during a step
   Clock::time_point quiet_until_;  // no alarm is proposed, and no error logged, before then
   bool has_lowered_ = false;       // the last proposal was to lower the alarm
-  std::optional<SpareInodes> spare_inodes_;
+  const std::string real_directory_;
   std::atomic<uint64_t> free_inodes_{UINT64_MAX};  // the maximum if they are not counted
   std::atomic<uint64_t> reserved_inodes_{0};
   std::atomic<DiskSpace> level_{DiskSpace::kPlenty};

@@ -9,6 +9,8 @@
 #include <string_view>
 #include <utility>
 
+#include "common/files/spare_inodes.h"
+
 namespace raftkv::store {
 namespace {
 
@@ -68,6 +70,16 @@ class SystemFileSystem : public rocksdb::FileSystemWrapper {
  public:
   using FileSystemWrapper::FileSystemWrapper;
   const char* Name() const override { return "raftkv.SystemFileSystem"; }
+
+  // Another program may have taken the last inode since they were counted.
+  rocksdb::IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
+                                    std::unique_ptr<rocksdb::FSWritableFile>* out,
+                                    rocksdb::IODebugContext* debug) override {
+    while (true) {
+      rocksdb::IOStatus status = FileSystemWrapper::NewWritableFile(path, options, out, debug);
+      if (!status.IsNoSpace() || !ReleaseSpareInode()) return status;
+    }
+  }
 
   rocksdb::IOStatus GetFreeSpace(const std::string& path, const rocksdb::IOOptions& /*options*/,
                                  uint64_t* bytes, rocksdb::IODebugContext* /*debug*/) override {
