@@ -5,6 +5,7 @@
 #include <sstream>
 #include <utility>
 
+#include "common/identity.h"
 #include "datadir/open.h"
 #include "datadir/small_files.h"
 #include "store/records/command.h"
@@ -34,6 +35,27 @@ NodeId FindPredecessor(const RestoredMember& member, const Membership& former,
     if (each.name() == member.name && !former.InfoOf(id).site.empty()) return id;
   }
   return {};
+}
+
+// Members of sites that a restore in place leaves out come back in their roles, as after a recovery. Their
+// ids are stand-ins, because the flags may give their nodes the former ones again. `new_site` is set if the
+// restore has made a standby site the active one.
+void RememberLeftOut(const Membership& former, const std::string& new_site, Membership* restored) {
+  const auto is_restored = [restored](const MemberInfo& old) {
+    return std::ranges::any_of(restored->All(), [&](NodeId id) {
+      return std::ranges::find_first_of(restored->InfoOf(id).peer_urls, old.peer_urls) !=
+             restored->InfoOf(id).peer_urls.end();
+    });
+  };
+  if (std::ranges::none_of(former.info | std::views::values, is_restored)) return;
+  for (const auto& [id, info] : former.info) {
+    if (info.site.empty() || info.peer_urls.empty() || is_restored(info)) continue;
+    const NodeId stand_in(Digest64("left out " + info.peer_urls.front()));
+    restored->removed.insert(stand_in);
+    restored->info[stand_in] = {
+        info.peer_urls, /*promote=*/false, info.site, info.leader_priority,
+        new_site.empty() ? !VotedOrReturnsAsVoter(former, id) : info.site != new_site};
+  }
 }
 
 // Returns the feature level that the source of a restore is known to have reached. A level that is too
@@ -101,12 +123,15 @@ Membership RestoredMembership(const std::vector<RestoredMember>& members, const 
     (VotedOrReturnsAsVoter(former, before) ? restored.voters : restored.learners).insert(member.id);
     has_former_voter = has_former_voter || (!before.none() && restored.voters.contains(member.id));
   }
+  std::string new_site;
   if (!has_former_voter && restored.voters.size() < restored.learners.size()) {
     // A standby is restored, perhaps with a new machine that must not be the only voter.
-    restored.voters.merge(restored.MembersAt(restored.InfoOf(*restored.learners.begin()).site));
+    new_site = restored.InfoOf(*restored.learners.begin()).site;
+    restored.voters.merge(restored.MembersAt(new_site));
     std::erase_if(restored.learners,
                   [&restored](NodeId id) { return restored.voters.contains(id); });
   }
+  RememberLeftOut(former, new_site, &restored);
   return restored;
 }
 

@@ -21,7 +21,7 @@ bool UrlIsTaken(const Membership& membership, NodeId self, const std::vector<std
   return false;
 }
 
-// Returns the details for the member at `urls`, as a recovery has recorded them, if it has.
+// Returns the details for the member at `urls`, as a recovery or a restore has recorded them, if it has.
 MemberInfo LeftOutAt(const Membership& members, const std::vector<std::string>& urls) {
   for (const auto& [id, info] : members.info) {
     if (members.Contains(id) || !info.has_placement() ||
@@ -141,7 +141,8 @@ StatusOr<Membership> HealMember(const ClusterView& view, const HealRequest& requ
       return ReplaceInPlace(view, id, request.fresh);
     }
   }
-  if ((request.was_left_out && former_members > 0) || (is_left_behind && !has_come_back)) {
+  if ((request.was_left_out && former_members > 0) || (is_left_behind && !has_come_back) ||
+      LeftOutAt(view.membership, urls).has_placement()) {
     return Readmit(view, request.fresh, urls);
   }
   return Status(Code::kNotFound, former_members > 0

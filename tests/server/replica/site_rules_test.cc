@@ -169,6 +169,17 @@ TEST(SiteRulesTest, ARestoreFindsTheRolesByAddressOrName) {
   EXPECT_EQ(RestoreOn({1, 4}, SixMembers("", ""), 0, /*level=*/7).voters, Nodes({21, 24}));
 }
 
+TEST(SiteRulesTest, MembersThatARestoreLeavesOutComeBackAtTheirSites) {
+  const Membership whole = HealAll(RestoreOn({1, 2, 4}, SixMembers()), {3, 5, 6});
+  EXPECT_EQ(whole.voters, Nodes({13, 21, 22}));
+  EXPECT_EQ(whole.MembersAt("west"), Nodes({15, 16, 24}));
+  const Membership turned = HealAll(RestoreOn({4, 5}, SixMembers()), {1, 6});
+  EXPECT_EQ(turned.voters, Nodes({16, 24, 25}));
+  EXPECT_EQ(turned.MembersAt("east"), Nodes({11}));
+  EXPECT_EQ(RestoreOn({1, 2}, SixMembers(), /*moved_by=*/100).removed, Nodes({}))
+      << "a copy elsewhere has nothing to do with those machines";
+}
+
 TEST(SiteRulesTest, MembersThatVoteAlreadyMustBeReadyToo) {
   Membership members = SixMembers();
   members.voters.merge(members.learners);
