@@ -205,6 +205,7 @@ void SnapshotSender::Run() {
                "snapshot not delivered to={:x} reason=\"{}\"", request.to.value(),
                sent.status().message());
     }
+    if (sent.status().code() == Code::kCorruption) Pause(kPauseAfterDamagedSnapshot);
     on_sent_(request.to, sent.ok() ? *sent : Index());
   }
   source_.reset();

@@ -24,6 +24,9 @@
 
 namespace raftkv::server {
 
+// Each try flushes a table, and a store with damaged data may no longer merge them.
+inline constexpr std::chrono::seconds kPauseAfterDamagedSnapshot{10};
+
 struct SnapshotSenderOptions {
   PeerCluster cluster;
   NodeId self;

@@ -4,6 +4,7 @@
 
 #include "common/errors/reason.h"
 #include "server/replica/member_rules.h"
+#include "server/snapshot/snapshot_sender.h"
 #include "server/snapshot/snapshot_store.h"
 #include "sim/host/host.h"
 #include "sim/judges/history_judge.h"
@@ -107,6 +108,10 @@ void Host::SendSnapshot(NodeId to) {
     world_->Trace(name_ + " makes a snapshot for " + other->name_ + ": " +
                   chunks.status().ToString());
     RequireUnlessDamaged(chunks.status());
+    if (chunks.status().code() == Code::kCorruption) {
+      return Later(std::chrono::microseconds(server::kPauseAfterDamagedSnapshot).count(),
+                   [report] { report({}); });
+    }
     if (!chunks.ok()) return report({});
     world_->At(world_->rng.Between(1, 500) * kMillisecond,
                [other, report, epoch = other->epoch_, from = id(), term = leads_in(),
