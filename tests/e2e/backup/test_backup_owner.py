@@ -1,5 +1,6 @@
 """A backup belongs to one cluster: clones, elections and half-finished copies don't change what it restores."""
 
+import functools
 import json
 import os
 import shutil
@@ -8,7 +9,7 @@ import time
 
 import pytest
 from harness import releases
-from harness.backups import QUICK, restored, series_in, use_bucket, wait_backed_up, wait_for_finding
+from harness.backups import restored, series_in, use_bucket, wait_backed_up, wait_for_finding
 from backup.copies import copy_of, finding, put_copies_back, take_copies, wait_serves, write
 from harness.s3_mock import S3Mock
 from harness.tools import id_text, raftkvctl, run_raftkvctl, wait_for_event
@@ -18,14 +19,8 @@ BRIEF = {"backup_retention": "500ms", "backup_full_every": "300ms"}
 
 
 @pytest.fixture
-def place(tmp_path):
-    (tmp_path / "backup").mkdir()
-    return tmp_path / "backup"
-
-
-@pytest.fixture
-def make(make_cluster, place):
-    return lambda size, **flags: make_cluster(size, backup_to=place, restore_if_empty="true", **QUICK, **flags)
+def make(make):
+    return functools.partial(make, restore_if_empty="true")
 
 
 def outlive_retention(cluster, value):

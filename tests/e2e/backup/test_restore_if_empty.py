@@ -1,5 +1,6 @@
 """A cluster that has lost all its data comes back by being started, and waits whenever that would be a guess."""
 
+import functools
 import os
 import re
 import shutil
@@ -20,14 +21,8 @@ from harness.waiting import begin_empty
 
 
 @pytest.fixture
-def place(tmp_path):
-    (tmp_path / "backup").mkdir()
-    return tmp_path / "backup"
-
-
-@pytest.fixture
-def make(make_cluster, place):
-    return lambda size, **flags: make_cluster(size, backup_to=place, restore_if_empty="true", **{**QUICK, **flags})
+def make(make):
+    return functools.partial(make, restore_if_empty="true")
 
 
 def put(cluster, value):

@@ -7,7 +7,7 @@ import time
 
 import pytest
 from harness import start_record
-from harness.backups import QUICK, moment, restored, use_bucket, values, wait_backed_up, wait_for_finding
+from harness.backups import moment, restored, use_bucket, values, wait_backed_up, wait_for_finding
 from backup.copies import finding, has_set_aside, put_copies_back, take_copies, wait_refuses, wait_serves, write
 from harness.cluster import BIN_DIR
 from harness.s3_mock import S3Mock
@@ -17,17 +17,6 @@ from harness.wait import wait_until
 from harness.waiting import SPLIT, recover, wait_withholds
 
 PRODUCTION = {"heal": "true", "restore_if_empty": "true"}
-
-
-@pytest.fixture
-def place(tmp_path):
-    (tmp_path / "backup").mkdir()
-    return tmp_path / "backup"
-
-
-@pytest.fixture
-def make(make_cluster, place):
-    return lambda size, **flags: make_cluster(size, backup_to=place, **QUICK, **flags)
 
 
 def roll_back(cluster, nodes, restarts=False):
