@@ -28,6 +28,8 @@ class Cluster {
 
   const int site;
   const Cluster* root = this;  // the founded history from which this one descends
+  const Cluster* parent = nullptr;
+  bool is_recovered = false;  // from the parent, and not restored
   // Each of these uses only members above it.
   Checker checker;
   const Hosts hosts;

@@ -15,6 +15,7 @@ namespace raftkv::start {
 namespace {
 
 using raftkvpb::Situation;
+using Line = Situation::Node;
 
 // A member may have several URLs, and the asked node may know its own by another name.
 void DropRepeatedNodes(std::vector<Peer>* nodes) {
@@ -45,7 +46,7 @@ class Assessment {
     ShowNodes();
     ShowBackups();
     const auto is_intact = [](const Side& side) { return !UsableData(*side.best)->is_damaged; };
-    const auto held = std::ranges::find(survey_.nodes, Wait::kOldData, WaitOf);
+    const auto held = std::ranges::find_if(survey_.nodes, IsHeldByBackup);
     if (sides_.empty()) {
       AssessWithoutData();
     } else if (IsAnyRunning(Wait::kAtWork)) {
@@ -110,20 +111,20 @@ class Assessment {
            (members.IsVoter(id) || (members.Contains(id) && !members.IsMeantToVote(id)));
   }
 
-  std::string StateOf(const Peer& node) const {
-    if (!Responds(node)) return "no response";
+  Line::State StateOf(const Peer& node) const {
+    if (!Responds(node)) return Line::STATE_NO_RESPONSE;
     if (node.waiting && !node.standing) {
-      if (node.waiting->contents == Contents::kBroken) return "damaged";
-      return node.waiting->data ? "waits" : "no data";
+      if (node.waiting->contents == Contents::kBroken) return Line::STATE_DAMAGED;
+      return node.waiting->data ? Line::STATE_WAITS : Line::STATE_NO_DATA;
     }
     const Standing& data = *UsableData(node);
-    if (data.is_damaged) return "damaged";
-    if (data.wait != Wait::kNone || data.is_contradicted) return "waits";
-    if (!node.has_majority()) return "no leader";
-    if (!HasItsPlace(node)) return "catching up";
-    if (data.leader == data.member) return "leader";
-    if (data.membership.IsStandby(data.member)) return "standby";
-    return data.membership.IsLearner(data.member) ? "learner" : "follower";
+    if (data.is_damaged) return Line::STATE_DAMAGED;
+    if (data.wait != Wait::kNone || data.is_contradicted) return Line::STATE_WAITS;
+    if (!node.has_majority()) return Line::STATE_NO_LEADER;
+    if (!HasItsPlace(node)) return Line::STATE_CATCHING_UP;
+    if (data.leader == data.member) return Line::STATE_LEADER;
+    if (data.membership.IsStandby(data.member)) return Line::STATE_STANDBY;
+    return data.membership.IsLearner(data.member) ? Line::STATE_LEARNER : Line::STATE_FOLLOWER;
   }
 
   std::string NameOfSilent(const std::string& url) const {
@@ -132,12 +133,15 @@ class Assessment {
         if (!member.removed && ShareUrl(member.peer_urls, {url})) return member.name;
       }
     }
+    for (const ClusterMember& member : survey_.in_flags) {
+      if (ShareUrl(member.peer_urls, {url})) return member.name;
+    }
     return "";
   }
 
   void ShowNodes() {
     for (const Peer& node : survey_.nodes) {
-      Situation::Node& line = *out_.add_nodes();
+      Line& line = *out_.add_nodes();
       line.set_name(AsProtoText(Responds(node) ? NameOf(node) : NameOfSilent(node.url)));
       line.set_peer_url(AsProtoText(node.url));
       line.set_state(StateOf(node));
@@ -234,7 +238,7 @@ class Assessment {
     const Urls silent = SilentMembers(survey_, side);
     // The members restore only if all of them find the backup newer.
     const bool are_all_behind = std::ranges::all_of(survey_.nodes, [](const Peer& node) {
-      return UsableData(node) == nullptr || UsableData(node)->rollback != Rollback::kNone;
+      return !node.standing || node.standing->rollback != Rollback::kNone;
     });
     if (!silent.empty()) {
       Say("Start the members at " + Join(silent, ", ") +
@@ -252,6 +256,10 @@ class Assessment {
     Say("No member that responds has intact data. raftkv-dump salvage may get most of it back.");
     if (sides_.size() == 1 && sides_.front().nodes.size() == 1 && UsableData(survey_.nodes.front()))
       OfferBackups();
+    if (out_.choices().empty() && !survey_.backup_place.empty()) {
+      Say("To restore the backup, stop all members, move their data directories away, start them, "
+          "and run raftkvctl recover again.");
+    }
     for (Choice& choice : *out_.mutable_choices()) choice.set_is_default(false);
     for (const Side& side : sides_) {
       if (side.witness == nullptr) OfferToKeep(side, /*may_be_default=*/false);
@@ -284,6 +292,17 @@ class Assessment {
     for (const Side& side : sides_) {
       if (!is_leaving(side)) staying.push_back(&side);
     }
+    const auto is_replaced = [this](const Side& side) {
+      return FindLaterHistory(survey_, *UsableData(*side.best)) != nullptr;
+    };
+    if (std::ranges::none_of(survey_.nodes,
+                             [](const Peer& node) { return node.standing.has_value(); }) &&
+        std::ranges::any_of(sides_, is_replaced)) {
+      Say("The backup has a later history than the members that still have data.");
+      OfferBackups();
+      for (const Side& side : sides_) OfferToKeep(side, /*may_be_default=*/false);
+      return;
+    }
     if (staying.size() != 1) {
       Say("The nodes hold different histories, so only the data of one side can be kept.");
       for (const Side& side : sides_) OfferToKeep(side, /*may_be_default=*/true);
@@ -310,13 +329,18 @@ class Assessment {
     const bool is_any_joining = std::ranges::any_of(survey_.nodes, [&](const Peer& node) {
       return Responds(node) && (side.Has(node) ? !HasItsPlace(node) : IsAboutToJoin(side, node));
     });
-    if (is_any_joining) Busy("Members are catching up.");
+    if (is_any_joining && side.witness->standing->is_damaged) {
+      Say("Members wait for data from " + NameOf(*side.witness) + ", whose own is damaged.");
+    } else if (is_any_joining) {
+      Busy("Members are catching up.");
+    }
     const Urls silent = SilentMembers(survey_, side);
     for (const Wait doubt : {Wait::kOtherSite, Wait::kSplit}) {
       if (!IsAnyRunning(doubt) || sides_.size() > 1) continue;
       Say(doubt == Wait::kOtherSite
               ? "This site has started without reaching the other site, which may have taken over."
-              : "Nodes with another history of this cluster were seen, and no longer respond.");
+              : "Nodes with another history of this cluster were seen. They no longer respond, or "
+                "have lost that data.");
       Offer(ChooseToServe(survey_, doubt));
       return;
     }
@@ -325,12 +349,21 @@ class Assessment {
       if (!member.removed && !member.name.empty() && ShareUrl(member.peer_urls, silent))
         Offer(ChooseToHeal(survey_, side, member));
     }
-    const auto is_well = [](const Situation::Node& node) {
-      return node.is_whole() || node.state() == "no response";
+    // A member that a recovery has left out may be unable to start, and so to ask for its place.
+    for (const ClusterMember& member : survey_.in_flags) {
+      const auto is_silent = [&member](const Peer& node) {
+        return !Responds(node) && ShareUrl(member.peer_urls, {node.url});
+      };
+      if (FindMember(*side.witness, member.peer_urls) == nullptr &&
+          std::ranges::any_of(survey_.nodes, is_silent))
+        Offer(ChooseToHeal(survey_, side, member));
+    }
+    const auto is_well = [](const Line& node) {
+      return node.is_whole() || node.state() == Line::STATE_NO_RESPONSE;
     };
     out_.set_is_whole(silent.empty() && std::ranges::all_of(out_.nodes(), is_well));
     if (out_.is_whole()) {
-      Say(std::ranges::all_of(out_.nodes(), &Situation::Node::is_whole)
+      Say(std::ranges::all_of(out_.nodes(), &Line::is_whole)
               ? "The cluster is whole."
               : "The cluster serves. The nodes that don't respond are no longer its members.");
     }

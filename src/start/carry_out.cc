@@ -53,8 +53,9 @@ const Choice* FindSequel(const Choice& agreed, const Situation& situation) {
 std::string ProgressOf(const Situation& situation) {
   std::string progress;
   for (const Situation::Node& node : situation.nodes()) {
-    progress += node.state() + node.history();
-    if (node.state() == "catching up") progress += std::to_string(node.last_index());
+    progress += Situation::Node::State_Name(node.state()) + node.history();
+    if (node.state() == Situation::Node::STATE_CATCHING_UP)
+      progress += std::to_string(node.last_index());
   }
   return progress;
 }

@@ -95,6 +95,16 @@ bool GiveUpLog(const Peer& node, const std::string& owners, const Standing& kept
   return true;
 }
 
+// Members that a recovery has left out don't run, but still have their data.
+void GiveUpDataOfWaitingNodes(const Survey& survey, const backup::Series* series, Choice* choice) {
+  for (const Peer& node : survey.nodes) {
+    if (node.standing || UsableData(node) == nullptr) continue;
+    if (!GiveUpLog(node, NameOf(node), series ? StandingOf(*series) : Standing(), choice)) continue;
+    choice->add_gives_up(AsProtoText("writes of " + NameOf(node)));
+    choice->set_is_default(false);
+  }
+}
+
 void DescribeGoingOn(const Survey& survey, const Side& side, const Standing& survivor,
                      const RecoverRequest& request, Choice* choice) {
   const Membership& members = survivor.membership;
@@ -110,8 +120,11 @@ void DescribeGoingOn(const Survey& survey, const Side& side, const Standing& sur
     Say("Its last write is from " + FormatMoment(survivor.applied_ms) + ".", choice);
   if (survivor.heard_leader_ms != 0)
     Say("It last knew a leader at " + FormatMoment(survivor.heard_leader_ms) + ".", choice);
-  if (const backup::Series* const newer = NewerSeries(survey, survivor);
-      newer != nullptr && newer->id() == survivor.history.id) {
+  const backup::Series* const newer = NewerSeries(survey, survivor);
+  if (const backup::Series* const other = FindLaterHistory(survey, survivor)) {
+    GiveUpBackup(survey, *other, nullptr, choice);
+    Say("Other writes that it lacks will be lost too.", choice);
+  } else if (newer != nullptr && newer->id() == survivor.history.id) {
     Say("It first takes the newer writes in the backup, " + UpTo(StandingOf(*newer)) +
             ". Any later ones will be lost.",
         choice);
@@ -250,6 +263,9 @@ StatusOr<Choice> ChooseToGoOnAlone(const Survey& survey, const Side& side, const
                       " has just begun to take over. If it has failed, stop it, and try again in "
                       "a minute");
   }
+  // The operator is shown what the backup has, so the survivor need not refuse for that.
+  if (!wish.offers_only_going_on() && FindLaterHistory(survey, data) != nullptr)
+    request.set_ignores_better_survivors(true);
   Choice choice = NewChoice("keep-" + data.name, "Go on with the data of " + data.name);
   DescribeGoingOn(survey, side, data, request, &choice);
   if (wish.ignores_better_survivors() && side.best != &survivor)
@@ -304,9 +320,8 @@ StatusOr<Choice> ChooseToKeep(const Survey& survey, std::span<const Side> sides,
   const Standing& kept = *UsableData(*side.best);
   const std::string names = Join(side.Names(), ", ");
   Choice choice = NewChoice("keep-" + side.Names().front(), "Go on with the data of " + names);
-  const auto held = std::ranges::find_if(side.nodes, [](const Peer* node) {
-    return node->standing && node->standing->wait == Wait::kOldData;
-  });
+  const auto held =
+      std::ranges::find_if(side.nodes, [](const Peer* node) { return IsHeldByBackup(*node); });
   if (side.witness == nullptr && held != side.nodes.end() && sides.size() > 1 && MayElect(side)) {
     // It would have a leader, if the backup did not show the other side.
     AddStep(RecoverRequest::KEEP_DATA, **held, &choice);
@@ -318,7 +333,7 @@ StatusOr<Choice> ChooseToKeep(const Survey& survey, std::span<const Side> sides,
     AddAdmissions(survey, side, &choice);
     Keep(side, &choice);
   }
-  bool loses_writes = false;
+  bool loses_writes = side.witness == nullptr && FindLaterHistory(survey, kept) != nullptr;
   Urls healed;
   for (const Side& other : sides) {
     if (&other == &side) continue;
@@ -403,6 +418,11 @@ Choice ChooseNewerBackup(const Survey& survey, const Side& side, const Peer& hel
   Say("The members' data is kept in a folder set-aside.TIME. " + std::string(kWatchersReadAgain),
       &choice);
   AddStep(RecoverRequest::RESTORE, held, &choice);
+  GiveUpDataOfWaitingNodes(survey, series, &choice);
+  for (const Peer& node : survey.nodes) {
+    if (!node.standing && UsableData(node) != nullptr)
+      AddStep(RecoverRequest::RESTORE, node, &choice);
+  }
   choice.add_gives_up("history " + HistoryIdText(UsableData(held)->history.id));
   AwaitAll(survey, &choice);
   return choice;
@@ -450,6 +470,7 @@ Choice ChooseToRestore(const Survey& survey, const backup::Series* series, bool 
           std::string(kWatchersReadAgain),
       &choice);
   choice.add_gives_up("the volumes");
+  GiveUpDataOfWaitingNodes(survey, series, &choice);
   NameMembers(survey, step, &choice);
   return choice;
 }

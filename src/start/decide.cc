@@ -217,11 +217,13 @@ Status CheckStillRespond(const RecoverRequest& request, std::span<const Peer> pe
   return Status::Ok();
 }
 
-// Data that can't be used makes way for the backup if an operator says so, and if no other member has any.
+// Data that can't be used makes way for the backup if an operator says so, and if no other member can serve.
 std::optional<Decision> DecideToGiveWay(const Facts& facts) {
   if (!facts.peers) return Decision{Action::kAskPeers};
-  if (!facts.flags.has_backup() ||
-      std::ranges::any_of(*facts.peers, [](const Peer& peer) { return peer.standing.has_value(); }))
+  const auto may_serve = [](const Peer& peer) {
+    return peer.standing && !peer.standing->is_held_by_backup();
+  };
+  if (!facts.flags.has_backup() || std::ranges::any_of(*facts.peers, may_serve))
     return std::nullopt;
   if (!facts.backups) return Decision{Action::kListBackups};
   if (BackupsOfCluster(facts).empty()) return std::nullopt;
@@ -312,7 +314,7 @@ Decision Decide(const Facts& facts) {
       own.last_write.index.value() <= replacement.last()) {
     return {Action::kSetAside, "all members' data is older than the backup, so they restore it"};
   }
-  if (directory.contents != Contents::kSound && directory.removal == Removal::kNone &&
+  if (directory.is_unusable() && directory.removal != Removal::kRemoved &&
       (facts.HasChosen(RecoverRequest::RESTORE) || directory.HasChosen(RecoverRequest::RESTORE))) {
     if (std::optional<Decision> step = DecideToGiveWay(facts)) return *step;
   }

@@ -1,6 +1,7 @@
 #include "start/decide_doubt.h"
 
 #include <algorithm>
+#include <functional>
 
 #include "common/mutation.h"
 #include "raft/quorum.h"
@@ -43,11 +44,26 @@ bool IsRival(const Standing& own, const Peer& peer, std::span<const Peer> peers,
   if (const auto recovery = FindRecoveryWithout(own, other))
     return WentOnAfter(*recovery, peer, own, peers);
   // Only the side that was left behind can tell whether it has gone on.
-  if (FindRecoveryWithout(other, own)) return other.wait == Wait::kSplit || other.is_contradicted;
+  if (FindRecoveryWithout(other, own))
+    return was_rival || other.wait == Wait::kSplit || other.is_contradicted;
+  if (AreRecoveredApart(own, other)) return true;
   // A rival that has begun yet another history has taken its writes along.
   if (own.history.id != other.history.id) return was_rival;
   return !own.history.id.none() &&
          SharedTo(other, own) < std::min(other.last_write.index, other.outline.commit);
+}
+
+// Returns whether an operator has removed the rival, or has had it give up its history.
+bool IsGivenUp(const Standing& own, const StartRecord::Rival& rival) {
+  const NodeId listed = ListedAt(own.membership, rival.peer_url());
+  if (listed.value() == rival.listed_as()) return false;
+  return (listed.none() && !rival.is_gone()) || rival.history() == 0 ||
+         listed == IdThatGivesUp({HistoryId(rival.history())}, listed.value());
+}
+
+// A member that has gone on alone may find its address in a cluster that was restored meanwhile.
+bool IsClaimedBy(const Peer& cluster, const Standing& own) {
+  return !own.leader.none() && FindMember(cluster, own.peer_urls) != nullptr;
 }
 
 }  // namespace
@@ -84,10 +100,11 @@ Doubts DoubtsAtStart(const Standing& own, const Flags& flags, const StartRecord&
 
 Doubts ReviseDoubts(Doubts doubts, const Standing& own, const Flags& flags,
                     std::span<const Peer> peers) {
-  // An operator has healed, removed or added the member at that address since.
-  std::erase_if(doubts.rivals, [&own](const StartRecord::Rival& rival) {
-    return ListedAt(own.membership, rival.peer_url()).value() != rival.listed_as();
-  });
+  std::erase_if(doubts.rivals, std::bind_front(IsGivenUp, std::cref(own)));
+  for (StartRecord::Rival& rival : doubts.rivals) {
+    if (ListedAt(own.membership, rival.peer_url()).value() != rival.listed_as())
+      rival.set_is_gone(true);
+  }
   doubts.of_other_site = doubts.of_other_site && CanServeBesideOtherSite(own);
   doubts.by_answers = false;
   const Urls only_in_flags = UrlsOnlyInFlags(own, flags);
@@ -99,7 +116,8 @@ Doubts ReviseDoubts(Doubts doubts, const Standing& own, const Flags& flags,
     const bool is_other_cluster =
         HoldsOtherHistory(own, other) ||
         (IsClusterOfOne(own) && IsClusterOfOne(other) && other.run != own.run);
-    if (is_other_cluster && std::ranges::contains(only_in_flags, peer.url))
+    if (is_other_cluster &&
+        (std::ranges::contains(only_in_flags, peer.url) || IsClaimedBy(peer, own)))
       doubts.by_answers = true;
 
     // Only a member that has met a rival itself names it, so two members can't keep each other waiting.
@@ -107,12 +125,15 @@ Doubts ReviseDoubts(Doubts doubts, const Standing& own, const Flags& flags,
       doubts.by_answers = true;
 
     const auto known = std::ranges::find(doubts.rivals, peer.url, &StartRecord::Rival::peer_url);
-    if (!IsRival(own, peer, peers, known != doubts.rivals.end())) {
-      if (known != doubts.rivals.end()) doubts.rivals.erase(known);
-    } else if (known == doubts.rivals.end()) {
-      StartRecord::Rival& rival = doubts.rivals.emplace_back();
+    const bool was_rival = known != doubts.rivals.end();
+    if (IsRival(own, peer, peers, was_rival)) {
+      StartRecord::Rival& rival = was_rival ? *known : doubts.rivals.emplace_back();
       rival.set_peer_url(peer.url);
       rival.set_listed_as(ListedAt(own.membership, peer.url).value());
+      rival.set_history(other.history.id.value());
+      rival.clear_is_gone();
+    } else if (was_rival && !known->is_gone()) {
+      doubts.rivals.erase(known);
     }
   }
   return doubts;

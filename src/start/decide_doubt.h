@@ -13,7 +13,7 @@ struct Doubts {
   // The member has started, and no node has shown since that the other site has not taken over.
   bool of_other_site = false;
   // Nodes that only the flags name answer as another cluster, or have not been asked yet. Or another member
-  // reports a rival. This lasts only while they respond.
+  // reports a rival, or another cluster lists this node. This lasts only while they respond.
   bool by_answers = false;
   std::vector<StartRecord::Rival> rivals = {};
 

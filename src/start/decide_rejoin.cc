@@ -253,8 +253,7 @@ class Rejoin {
     const bool was_removed =
         !facts_.heal_failure.ok() && facts_.heal_failure.code() == Code::kNotFound;
     if (!was_removed && (has_lost_all() ? is_damage || problem.reason() == Reason::kLeftOut ||
-                                              (problem.reason() == Reason::kRemoved && !is_former &&
-                                               best != nullptr)
+                                              (problem.reason() == Reason::kRemoved && !is_former)
                                         : was_left_out())) {
       return WaitBecause(Wait::kLostData, why);
     }

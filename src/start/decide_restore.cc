@@ -177,7 +177,14 @@ Urls UrlsToRestore(const Facts& facts) {
   };
   const bool is_out_of_date =
       members.contains(facts.flags.peer_urls.front()) && std::ranges::all_of(listed, was_member);
-  return is_out_of_date ? Urls(members.begin(), members.end()) : listed;
+  if (!is_out_of_date) return listed;
+  Urls wanted(members.begin(), members.end());
+  // The backup shows those that a recovery has left out as removed too, but they may have gone on.
+  const auto is_recovery = [](const HistoryBranch& each) {
+    return each.is_recovery && !each.is_rollback;
+  };
+  if (std::ranges::any_of(newest.history.ancestors, is_recovery)) AddUrls(listed, {}, &wanted);
+  return wanted;
 }
 
 // Ids are derived from names, which the backup does not list. So the nodes tell theirs.

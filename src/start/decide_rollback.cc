@@ -1,12 +1,63 @@
 #include "start/decide_rollback.h"
 #include <fmt/core.h>
 #include <algorithm>
+#include "backup/histories.h"
+#include "common/identity.h"
 #include "common/text.h"
 #include "raft/quorum.h"
 #include "start/rules.h"
 
 namespace raftkv::start {
 namespace {
+
+constexpr int64_t kMissingBackupPatienceMs = 3'600'000;
+
+// The members may have begun empty only because their backup did not respond then.
+std::optional<backup::NewerBackup> FindEarlierCluster(const Comparison& facts) {
+  const backup::OwnLog& log = facts.log;
+  const HistoryId unchecked(facts.record.unchecked());
+  if (unchecked.none() || unchecked != log.history.id) return std::nullopt;
+  std::vector<backup::Series> earlier =
+      backup::FindBackupsOf(facts.series, log.history.cluster,
+                            Urls(log.site.peer_urls.begin(), log.site.peer_urls.end()));
+  std::erase_if(earlier, [&log](const backup::Series& series) {
+    return series.id() == log.history.id || !series.HasOrHadCopy();
+  });
+  if (earlier.empty()) return std::nullopt;
+  const int64_t revision = StandingOf(earlier.front()).revision;
+  return backup::NewerBackup{.series = std::move(earlier),
+                             .revision = revision,
+                             .has_successor = true,
+                             .has_all_writes = log.last_write.none()};
+}
+
+// The backup's disk may be mounted late. The leader then begins a new series, and notes the loss there.
+bool IsBackupMissing(const Comparison& facts) {
+  const auto& seen = facts.log.site.series;
+  return !seen.empty() && facts.ran_ms < kMissingBackupPatienceMs &&
+         std::ranges::none_of(
+             facts.series,
+             [&seen](const backup::Series& series) {
+               return seen.contains(series.name) && series.mark_name.number > 0 &&
+                      series.label.lost_ms == 0;
+             });
+}
+
+std::optional<backup::NewerBackup> FindNewer(const Comparison& facts) {
+  const HistoryId own = facts.log.history.id;
+  std::vector<backup::Series> series = facts.series;
+  if (facts.is_checked) {
+    // A working cluster outlives a mistaken recovery, but its new leader may be elected by old copies.
+    std::erase_if(series, [own](const backup::Series& each) { return each.id() != own; });
+  } else if (facts.has_passed) {
+    // Only the missing backup is awaited. The one that was begun in its place is ahead of any follower.
+    std::erase_if(series, [own](const backup::Series& each) {
+      return each.id() == own && each.label.lost_ms != 0;
+    });
+  }
+  std::optional<backup::NewerBackup> newer = backup::FindNewerBackup(facts.log, series);
+  return newer || facts.is_checked ? newer : FindEarlierCluster(facts);
+}
 
 // Returns kNone for a member that is silent.
 Rollback StateOf(NodeId id, const Standing& own, const Membership& members,
@@ -23,6 +74,32 @@ Rollback StateOf(NodeId id, const Standing& own, const Membership& members,
 }
 
 }  // namespace
+
+ComparisonResult CompareWithBackup(const Comparison& facts) {
+  using enum ComparisonResult::Action;
+  const std::optional<backup::NewerBackup> newer = FindNewer(facts);
+  if (!newer || facts.is_raised)
+    return {facts.is_checked || !IsBackupMissing(facts) ? kPass : kPassForNow};
+  if (facts.is_checked && !facts.leads) return {newer->has_forked ? kReportFork : kFollow, *newer};
+  const RecoverRequest::Kind chosen = facts.record.about_backup().kind();
+  if (chosen == RecoverRequest::KEEP_DATA) return {kBeginHistory, *newer, Rollback::kAccepted};
+  // A clone does not own the series of its original, and goes on as a history of its own.
+  if (!newer->is_owned || facts.is_checked) return {kBeginHistory, *newer};
+  if (chosen == RecoverRequest::RESTORE) return {kHold, *newer, Rollback::kRejected};
+  return {kHold, *newer, newer->has_all_writes ? Rollback::kBehind : Rollback::kConflict};
+}
+
+Membership WithLaterMembers(Membership members, const backup::Label& newer) {
+  std::set<std::string> later = newer.owner;
+  for (const std::string& url : backup::PeerUrlsOf(members)) later.erase(backup::AddressOf(url));
+  for (const std::string& url : newer.peer_urls) {
+    if (later.erase(backup::AddressOf(url)) == 0) continue;
+    const NodeId stand_in(Digest64(url));
+    members.learners.insert(stand_in);
+    members.info[stand_in].peer_urls = {url};
+  }
+  return members;
+}
 
 RollbackDecision DecideRollback(const Standing& own, const Membership& members,
                                 const backup::NewerBackup& newer, std::span<const Peer> peers,

@@ -10,6 +10,37 @@
 
 namespace raftkv::start {
 
+// Holds what a running member knows when it compares its log with the backup.
+struct Comparison {
+  backup::OwnLog log;
+  std::vector<backup::Series> series;  // read before the log
+  StartRecord record = {};
+  int64_t ran_ms = 0;  // since the start
+  bool leads = false;
+  bool is_checked = false;  // by this member or its leader, earlier in this run
+  bool has_passed = false;  // an earlier comparison in this run, if only for the time being
+  bool is_raised = false;   // this leader has just begun a new history
+};
+
+struct ComparisonResult {
+  enum class Action : uint8_t {
+    kPass,
+    kPassForNow,    // the backup is missing, and may turn up
+    kFollow,        // a working cluster will send what this member lacks
+    kReportFork,    // to the leader, which then begins a new history
+    kHold,          // go on with DecideRollback
+    kBeginHistory,  // serve nothing until a leader has raised the revision
+  };
+  Action action = Action::kPass;
+  backup::NewerBackup newer = {};  // unless it passes
+  Rollback state = Rollback::kNone;
+};
+
+ComparisonResult CompareWithBackup(const Comparison& facts);
+
+// Adds the members that have joined since the copy was made, because they may have all the data.
+Membership WithLaterMembers(Membership members, const backup::Label& newer);
+
 struct RollbackDecision {
   enum class Action : uint8_t {
     kLag,     // another member may have the entries, so this one leaves the election to it

@@ -104,6 +104,12 @@ struct Standing {
   int64_t applied_ms = 0;       // the time of the last command that it has applied
   int64_t heard_leader_ms = 0;  // when it last knew a leader
   bool tells_level = true;      // false for 0.5.0
+
+  // A split is the first reason that a member gives, because the other side depends on hearing of it.
+  bool is_held_by_backup() const {
+    return wait == Wait::kOldData ||
+           (wait == Wait::kSplit && rollback != Rollback::kNone && rollback != Rollback::kAccepted);
+  }
 };
 
 // Nodes send these numbers, so add new ones at the end.
@@ -178,6 +184,8 @@ struct DirectoryFacts {
   bool opens() const { return contents == Contents::kSound || contents == Contents::kDamaged; }
   bool is_catching_up() const { return record.has_replacement(); }
   bool HasChosen(RecoverRequest::Kind kind) const { return record.about_backup().kind() == kind; }
+  // Returns whether the member can't run on this data, so that an operator may choose the backup instead.
+  bool is_unusable() const { return contents != Contents::kSound || removal == Removal::kLeftOut; }
   bool has_data() const { return opens() || contents == Contents::kBroken; }
 };
 

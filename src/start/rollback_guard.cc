@@ -6,7 +6,6 @@
 #include "backup/rebuild.h"
 #include "common/events/events.h"
 #include "common/formats/moment.h"
-#include "common/identity.h"
 #include "common/log.h"
 #include "common/text.h"
 #include "start/decide_rollback.h"
@@ -20,20 +19,6 @@ constexpr int64_t kAcknowledgementPollMs = 2000;
 constexpr int64_t kNoticeLifeMs = int64_t{24} * 3600 * 1000;
 constexpr int64_t kShortPauseMs = 1000;
 constexpr int64_t kLongPauseMs = 1'200'000;
-constexpr int64_t kMissingBackupPatienceMs = 3'600'000;
-
-// A member that has joined since the copy was made may have all the data, so it is waited for too.
-Membership WithLaterMembers(Membership members, const backup::Label& newer) {
-  std::set<std::string> later = newer.owner;
-  for (const std::string& url : backup::PeerUrlsOf(members)) later.erase(backup::AddressOf(url));
-  for (const std::string& url : newer.peer_urls) {
-    if (later.erase(backup::AddressOf(url)) == 0) continue;
-    const NodeId stand_in(Digest64(url));
-    members.learners.insert(stand_in);
-    members.info[stand_in].peer_urls = {url};
-  }
-  return members;
-}
 
 // Finds what would make the restore wait, while the members still have their data and answer `doctor`.
 Status CheckCanRestore(backup::Place* place, const backup::LostBackup& found,
@@ -73,40 +58,42 @@ StatusOr<Clearance> RollbackGuard::Check(backup::Place* place, const backup::Sit
   // The log is read after the backup, which may have grown meanwhile.
   const MemberView view = member_->View();
   if (view.leads_in != leads_in) return Clearance();
-  const backup::OwnLog log = ReadOwnLog(view, site);
-  std::vector<backup::Series> series = *series_;
-  if (is_checked_) {
-    // A working cluster outlives a mistaken recovery, but its new leader may be elected by old copies.
-    std::erase_if(series, [&](const backup::Series& each) { return each.id() != log.history.id; });
-  } else if (has_passed_) {
-    // Only the missing backup is awaited. The one that was begun in its place is ahead of any follower.
-    std::erase_if(series, [&](const backup::Series& each) {
-      return each.id() == log.history.id && each.label.lost_ms != 0;
-    });
+  const ComparisonResult result = CompareWithBackup({.log = ReadOwnLog(view, site),
+                                                     .series = *series_,
+                                                     .record = started_.record->Get(),
+                                                     .ran_ms = world_->SteadyMs() - started_ms_,
+                                                     .leads = !leads_in.none(),
+                                                     .is_checked = is_checked_,
+                                                     .has_passed = has_passed_,
+                                                     .is_raised = is_raised_});
+  switch (result.action) {
+    using enum ComparisonResult::Action;
+    case kPass:
+    case kPassForNow:
+      return Pass(view, /*is_final=*/result.action == kPass);
+    case kReportFork:
+      return Clearance{.rolled_back_from = result.newer.revision};
+    case kHold:
+      state_ = result.state;
+      CatchUpOrWait(place, view, result.newer);
+      break;
+    case kBeginHistory:
+      state_ = result.state;
+      return AwaitNewHistory(view, result.newer);
+    case kFollow:
+      break;
   }
-  std::optional<backup::NewerBackup> newer = backup::FindNewerBackup(log, series);
-  if (!newer && !is_checked_) newer = FindEarlierCluster(log);
-  if (!newer || is_raised_) return Pass(view, is_checked_ || !IsBackupMissing(log));
-  if (follows)
-    return newer->has_forked ? Clearance{.rolled_back_from = newer->revision} : Clearance();
+  return Clearance();
+}
 
-  const RecoverRequest::Kind chosen = choice();
-  // A clone does not own the series of its original, and goes on as a history of its own.
-  if (newer->is_owned && !is_checked_ && chosen != RecoverRequest::KEEP_DATA) {
-    state_ = chosen == RecoverRequest::RESTORE ? Rollback::kRejected
-             : newer->has_all_writes           ? Rollback::kBehind
-                                               : Rollback::kConflict;
-    CatchUpOrWait(place, view, *newer);
-    return Clearance();
-  }
-  state_ = chosen == RecoverRequest::KEEP_DATA ? Rollback::kAccepted : Rollback::kNone;
+Clearance RollbackGuard::AwaitNewHistory(const MemberView& view, const backup::NewerBackup& newer) {
   SetHold(raft::Hold::kClients);
-  if (leads_in.none()) return Clearance();
+  if (view.leads_in.none()) return {};
   if (!std::exchange(has_logged_rollback_, true)) {
     LogEvent(EventKind::kBackup, LogLevel::kWarning,
-             "the backup has entries that this leader lacks, in {}", newer->Describe());
+             "the backup has entries that this leader lacks, in {}", newer.Describe());
   }
-  return Clearance{.rolled_back_from = newer->revision};
+  return {.rolled_back_from = newer.revision};
 }
 
 void RollbackGuard::OnRevisionRaised() {
@@ -142,35 +129,6 @@ backup::OwnLog RollbackGuard::ReadOwnLog(const MemberView& view, const backup::S
           own.last_write.index,
           applied.position.index,
           applied.revision};
-}
-
-// The members may have begun empty only because their backup did not respond then.
-std::optional<backup::NewerBackup> RollbackGuard::FindEarlierCluster(
-    const backup::OwnLog& log) const {
-  const HistoryId unchecked(started_.record->Get().unchecked());
-  if (unchecked.none() || unchecked != log.history.id || !series_.ok()) return std::nullopt;
-  std::vector<backup::Series> earlier = backup::FindBackupsOf(
-      *series_, log.history.cluster, Urls(log.site.peer_urls.begin(), log.site.peer_urls.end()));
-  std::erase_if(earlier, [&log](const backup::Series& series) {
-    return series.id() == log.history.id || !series.HasOrHadCopy();
-  });
-  if (earlier.empty()) return std::nullopt;
-  const int64_t revision = StandingOf(earlier.front()).revision;
-  return backup::NewerBackup{.series = std::move(earlier),
-                             .revision = revision,
-                             .has_successor = true,
-                             .has_all_writes = log.last_write.none()};
-}
-
-// The backup's disk may be mounted late. The leader then begins a new series, and notes the loss there.
-bool RollbackGuard::IsBackupMissing(const backup::OwnLog& log) const {
-  return !log.site.series.empty() && world_->SteadyMs() - started_ms_ < kMissingBackupPatienceMs &&
-         std::ranges::none_of(
-             *series_,
-             [&log](const backup::Series& series) {
-               return log.site.series.contains(series.name) && series.mark_name.number > 0 &&
-                      series.label.lost_ms == 0;
-             });
 }
 
 Clearance RollbackGuard::Pass(const MemberView& view, bool is_final) {
@@ -276,7 +234,8 @@ Status RollbackGuard::RestoreIfQuiet(backup::Place* place, const MemberView& vie
     StartRecord::Replacement& replacement = *record->mutable_replacement();
     replacement.set_history(view.history.id.value());
     replacement.set_last(view.last.index.value());
-    if (lost.history != flags_.restore.history) replacement.set_series(lost.history);
+    if (lost.history != flags_.restore.history)
+      replacement.mutable_choice()->set_history(lost.history);
     replacement.set_shared_to(shared_to.value());
   }));
   must_restart_ = true;
@@ -350,7 +309,7 @@ void RollbackGuard::AddTo(Standing* own) const {
   own->rollback = state_;
   own->has_acknowledged = acknowledged_.load() == own->history.id;
   const std::lock_guard lock(mutex_);
-  if (waiting_.fact.empty()) return;
+  if (waiting_.fact.empty() || own->wait == Wait::kSplit) return;
   own->wait = waiting_.ends_by_itself ? Wait::kAtWork : Wait::kOldData;
   own->why = waiting_.advice;
 }

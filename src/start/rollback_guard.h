@@ -2,7 +2,8 @@
 // If the backup is newer, it holds the member back until the cluster has caught up or begun a new history.
 //
 // The member runs meanwhile, so it can rejoin a working cluster without waiting for the backup, and can
-// answer `doctor`. The class has no threads and no clock, so the simulator runs it too.
+// answer `doctor`. decide_rollback.h decides; this class gathers the facts and carries the decisions out. It
+// has no threads and no clock, so the simulator runs it too.
 #pragma once
 
 #include <atomic>
@@ -63,8 +64,7 @@ class RollbackGuard {
  private:
   Status LookIfDue(backup::Place* place, Term leads_in);
   backup::OwnLog ReadOwnLog(const MemberView& view, const backup::Site& site) const;
-  std::optional<backup::NewerBackup> FindEarlierCluster(const backup::OwnLog& log) const;
-  bool IsBackupMissing(const backup::OwnLog& log) const;
+  Clearance AwaitNewHistory(const MemberView& view, const backup::NewerBackup& newer);
   Clearance Pass(const MemberView& view, bool is_final);
   void CatchUpOrWait(backup::Place* place, const MemberView& view,
                      const backup::NewerBackup& newer);

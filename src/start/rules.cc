@@ -108,6 +108,16 @@ std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Stan
   return FindRecoveryByOperator(other.history, own.history);
 }
 
+bool AreRecoveredApart(const Standing& own, const Standing& other) {
+  if (own.history.id == other.history.id) return false;
+  for (const HistoryBranch& branch : own.history.ancestors) {
+    if (!branch.is_recovery || branch.id == other.history.id) break;
+    if (FindRecovery(other.history, {branch.id, branch.cluster}))
+      return BranchOff(other.history, own.history.id) == nullptr;
+  }
+  return false;
+}
+
 bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Standing& own,
                  std::span<const Peer> peers) {
   if (Mutated(Mutation::kLeftOutAlwaysHeals)) return false;

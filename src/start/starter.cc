@@ -198,9 +198,8 @@ Status Starter::ClaimAndInspect() {
   if (facts_.directory.contents != Contents::kEmpty) return Status::Ok();
   InspectRestore();
   if (facts_.directory.is_catching_up() && !facts_.choice) {
-    RecoverRequest choice;
+    RecoverRequest choice = facts_.directory.record.replacement().choice();
     choice.set_kind(RecoverRequest::RESTORE);
-    choice.set_history(facts_.directory.record.replacement().series());
     Adopt(choice);
   }
   // A single node has no record of its first start, but its restored history must be unique too.
@@ -240,6 +239,9 @@ Urls Starter::UrlsToAsk() const {
   for (const ClusterMember& member : flags.members) {
     if (member.id != flags.id) AddUrls(member.peer_urls, flags.peer_urls, &urls);
   }
+  // An operator may make a choice at a node that the backup no longer lists.
+  for (const ClusterMember& member : given_members_)
+    AddUrls(member.peer_urls, flags.peer_urls, &urls);
   AddUrls(facts_.directory.known_urls, flags.peer_urls, &urls);
   if (const auto& backup = facts_.restore.backup; backup && backup->ok())
     AddUrls(Urls((*backup)->peer_urls.begin(), (*backup)->peer_urls.end()), flags.peer_urls, &urls);

@@ -35,8 +35,7 @@ std::optional<RecoverResponse> Starter::Handle(const RecoverRequest& request) {
   const RecoverRequest::Kind kind = request.kind();
   if (kind == RecoverRequest::SURVEY) return MakeSurvey(request);
   if (request.run() != 0) return ResponseOf(ErrOutdated(name + " has started again"));
-  const bool is_sound = directory.contents == Contents::kSound;
-  if ((kind == RecoverRequest::RESTORE && !is_sound) ||
+  if ((kind == RecoverRequest::RESTORE && directory.is_unusable()) ||
       (kind == RecoverRequest::BEGIN_EMPTY && directory.contents == Contents::kEmpty)) {
     RecoverRequest choice = request;
     choice.set_serial(facts_.choice ? facts_.choice->serial() + 1 : 1);
@@ -101,7 +100,7 @@ void Starter::Adopt(const RecoverRequest& choice) {
 // An operator answers at one node for all that have no usable data.
 void Starter::AdoptChoiceOf(const Peer& peer) {
   if (!peer.waiting || !peer.request || !peer.request->node().empty() ||
-      facts_.directory.contents == Contents::kSound) {
+      !facts_.directory.is_unusable()) {
     return;
   }
   const RecoverRequest& choice = *peer.request;

@@ -176,9 +176,11 @@ Status Starter::SetAsideForRestore() {
   const StartRecord& record = facts_.directory.record;
   std::optional<raftkvpb::LostWrites> lost;
   if (!facts_.directory.is_catching_up()) {
-    if (!facts_.choice) Adopt(record.about_backup());
-    RAFTKV_RETURN_IF_ERROR(
-        record_->Update([](StartRecord* changed) { changed->mutable_replacement(); }));
+    const RecoverRequest choice = facts_.choice.value_or(record.about_backup());
+    if (!facts_.choice) Adopt(choice);
+    RAFTKV_RETURN_IF_ERROR(record_->Update([&choice](StartRecord* changed) {
+      *changed->mutable_replacement()->mutable_choice() = choice;
+    }));
   } else if (data_) {
     const auto counted =
         CountWritesAfter(data_->recovered, Index(record.replacement().shared_to()));

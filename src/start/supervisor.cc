@@ -8,6 +8,7 @@
 #include "common/text.h"
 #include "start/inspect.h"
 #include "start/rules.h"
+#include "start/survey.h"
 
 namespace raftkv::start {
 namespace {
@@ -22,7 +23,6 @@ constexpr int64_t kHealRetryMs = 1000;
 constexpr int64_t kWorkingAfterMs = 1000;
 constexpr int64_t kClockComparisonIntervalMs = 60'000;
 constexpr int64_t kClockComparisonRetryMs = 1000;
-constexpr int64_t kClocksAgreeWithinMs = 1000;
 constexpr int64_t kDoubtLookIntervalMs = 300;
 constexpr int64_t kConflictLookIntervalMs = 1000;
 constexpr int64_t kFormerLookIntervalMs = 5000;
@@ -149,14 +149,9 @@ std::optional<std::string> Supervisor::LookForOriginal(const MemberView& view) {
   next_original_look_ms_ = world_->SteadyMs() + kFormerLookIntervalMs;
   const auto peers = world_->Ask({recorded->second.peer_urls});
   if (!peers.ok()) return std::nullopt;
-  for (const Peer& peer : *peers) {
-    // That address may also lead to this very node.
-    if (peer.standing && IsSameMember(StandingAt(view), *peer.standing) &&
-        peer.standing->peer_urls != flags_.peer_urls) {
-      return "another node runs as this member at " + peer.url;
-    }
-  }
-  return std::nullopt;
+  const Peer* const original = FindOriginal(StandingAt(view), *peers);
+  if (original == nullptr) return std::nullopt;
+  return "another node runs as this member at " + original->url;
 }
 
 // --- Damage ---------------------------------------------------------------------------------------
@@ -196,22 +191,17 @@ void Supervisor::HealIfDue(const MemberView& view) {
   if (!member_->ConfirmMajority() || !StandingAt(view).is_damaged) return;
   const auto peers = world_->Ask({UrlsOfOthers(view.membership, own.member, flags_), own});
   if (!peers.ok()) return;
-  Status healed(Code::kUnavailable, "no intact member leads");
-  for (const Peer& peer : *peers) {
-    if (!peer.standing || !peer.has_majority()) continue;
-    const Standing& other = *peer.standing;
-    if (other.is_damaged || HoldsOtherHistory(own, other)) continue;
-    // The leader sends the data to healed members, so it must be intact.
-    if (view.leader == own.member && view.membership.IsVoter(other.member)) {
-      LogEvent(EventKind::kRepair, LogLevel::kWarning,
-               "this member's data is damaged, so it hands leadership to {}", other.name);
-      return member_->TransferLeadership(other.member);
-    }
-    if (other.member != view.leader) continue;
-    healed = world_->AskToHeal(peer, {flags_.peer_urls, fresh_id_, false, own.member});
-    break;
+  const Peer* const helper = FindHealer(own, *peers);
+  if (helper != nullptr && view.leader == own.member) {
+    LogEvent(EventKind::kRepair, LogLevel::kWarning,
+             "this member's data is damaged, so it hands leadership to {}", NameOf(*helper));
+    return member_->TransferLeadership(UsableData(*helper)->member);
   }
   if (!flags_.heals) return;
+  const Status healed =
+      helper == nullptr
+          ? Status(Code::kUnavailable, "no intact member leads")
+          : world_->AskToHeal(*helper, {flags_.peer_urls, fresh_id_, false, own.member});
   if (healed.ok()) {
     LogEvent(EventKind::kRepair, LogLevel::kWarning, "healing this member: its data is damaged");
   } else if (!std::exchange(has_logged_heal_wait_, true)) {
@@ -245,23 +235,12 @@ void Supervisor::CompareClocks(const MemberView& view) {
   if (!peers.ok()) return;
   compared_with_ = voters;
   next_comparison_ms_ = world_->SteadyMs() + kClockComparisonIntervalMs;
-  std::set<NodeId> heard;
-  std::vector<int64_t> leads_ms{0};
-  for (const Peer& peer : *peers) {
-    if (!peer.standing || HoldsOtherHistory(own, *peer.standing)) continue;
-    if (heard.insert(peer.standing->member).second) leads_ms.push_back(-peer.clock_ahead_ms);
-  }
-  std::ranges::sort(leads_ms);
-  // Of two in the middle, the higher makes writes seem later, which errs towards keeping them.
-  const int64_t median_ms = leads_ms[leads_ms.size() / 2];
-  const auto agreeing = std::ranges::count_if(leads_ms, [median_ms](int64_t lead_ms) {
-    return std::abs(lead_ms - median_ms) <= kClocksAgreeWithinMs;
-  });
-  if (static_cast<size_t>(agreeing) <= std::max<size_t>(voters.size() / 2, 1)) {
+  const ClockLead lead = FindClockLead(own, *peers);
+  if (!lead.is_agreed) {
     next_comparison_ms_ = world_->SteadyMs() + kClockComparisonRetryMs;
-    if (note_.clock_ahead_ms || heard.empty()) return;
+    if (note_.clock_ahead_ms || !lead.is_compared) return;
   }
-  if (std::exchange(note_.clock_ahead_ms, median_ms) != median_ms) SaveNote();
+  if (std::exchange(note_.clock_ahead_ms, lead.ahead_ms) != lead.ahead_ms) SaveNote();
 }
 
 // The calendar can be behind the majority's clocks, for example if a survivor with a slow clock has
@@ -480,12 +459,7 @@ std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& vi
   else
     next_look_ms_ = now_ms + kDoubtLookIntervalMs;
   if (foreign.empty()) return std::nullopt;
-  // A recovered node at an address that was never a member's may be a copy that someone is trying
-  // out. Only an operator's word takes this member there.
-  for (size_t i = peers->size(); i > known; --i) {
-    if (!IsGivenUpBy((*peers)[i - 1], own)) (*peers)[i - 1] = {};
-  }
-  if (auto reason = LeaveIfGivenUp(own, *peers)) return reason;
+  if (auto reason = Leave(DecideDeparture(own, *peers, known))) return reason;
   if (now_ms >= next_complaint_ms_) {
     next_complaint_ms_ = now_ms + kComplaintIntervalMs;
     for (const Standing& node : foreign)
@@ -494,33 +468,26 @@ std::optional<std::string> Supervisor::LookAtOtherHistories(const MemberView& vi
   return std::nullopt;
 }
 
-std::optional<std::string> Supervisor::LeaveIfGivenUp(const Standing& own,
-                                                      std::span<const Peer> peers) {
-  for (const Peer& peer : peers) {
-    if (!peer.standing || !HoldsOtherHistory(own, *peer.standing)) continue;
-    if (IsGivenUpBy(peer, own)) {
-      Urls urls = started_.known_urls;
-      AddUrls({peer.url}, {}, &urls);
-      note_.may_be_given_up = true;
-      const Status noted = record_.Update([&](StartRecord* record) {
-        record->mutable_known_urls()->Assign(urls.begin(), urls.end());
-        record->set_member_note(EncodeMemberNote(note_));
-      });
-      if (!LogIfFailed(noted)) return std::nullopt;
-      return "an operator has given up this member's data, so that it joins " +
-             DescribeHistory(peer.standing->history);
-    }
-    if (WasRestoredOtherwise(peer, own)) {
-      note_.may_be_given_up = true;
-      if (SaveNote()) return "the other members were restored from another backup";
-    }
-    const auto recovery = FindRecoveryWithout(own, *peer.standing);
-    if (recovery && !WentOnAfter(*recovery, peer, own, peers)) {
+// Leaves a note for the next start, which asks everybody again before it gives up any data.
+std::optional<std::string> Supervisor::Leave(const Departure& departure) {
+  switch (departure.reason) {
+    case Departure::Reason::kNone:
+      return std::nullopt;
+    case Departure::Reason::kLeftOut:
       OnRemoved(datadir::kLeftOutNote);
-      return std::string("this member was removed from the cluster: ") + datadir::kLeftOutNote;
-    }
+      return departure.why;
+    case Departure::Reason::kGivenUp:
+    case Departure::Reason::kRestoredOtherwise:
+      break;
   }
-  return std::nullopt;
+  Urls urls = started_.known_urls;
+  AddUrls({departure.url}, {}, &urls);
+  note_.may_be_given_up = true;
+  const Status noted = record_.Update([&](StartRecord* record) {
+    record->mutable_known_urls()->Assign(urls.begin(), urls.end());
+    record->set_member_note(EncodeMemberNote(note_));
+  });
+  return LogIfFailed(noted) ? std::optional(departure.why) : std::nullopt;
 }
 
 }  // namespace raftkv::start

@@ -2,8 +2,8 @@
 // recover`, and for nodes of other histories.
 //
 // Healing and recovering change who the member is, so only a start does them. This class prepares
-// that, and says when the process must start again. It has no threads and no clock, so the simulator
-// runs it too.
+// that, and says when the process must start again. It gathers facts when they are due, and carries out what
+// decide_running.h and decide_doubt.h decide. It has no threads and no clock, so the simulator runs it too.
 #pragma once
 
 #include <atomic>
@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "start/decide_running.h"
 #include "start/rollback_guard.h"
 #include "start/starter.h"
 
@@ -72,7 +73,7 @@ class Supervisor {
   void HealIfDue(const MemberView& view);
   std::optional<std::string> LookForOriginal(const MemberView& view);
   std::optional<std::string> LookAtOtherHistories(const MemberView& view);
-  std::optional<std::string> LeaveIfGivenUp(const Standing& own, std::span<const Peer> peers);
+  std::optional<std::string> Leave(const Departure& departure);
   void WithholdIfDue();
   void SetDoubts(Doubts doubts);
 

@@ -120,23 +120,13 @@ RecoverResponse Supervisor::MakeSurvey(const MemberView& view, const RecoverRequ
   Survey survey{.nodes = {std::move(self)},
                 .expected = flags_.peer_urls,
                 .backup_place = flags_.backup_place,
-                .random = world_->Random()};
-  const Urls only_in_flags = UrlsOnlyInFlags(own, flags_);
+                .random = world_->Random(),
+                .in_flags = flags_.members};
   const Urls urls_of_cluster = UrlsToAsk(view);
   for (Peer& peer : *peers) {
     if (!ListedAt(own.membership, peer.url).none()) survey.expected.push_back(peer.url);
-    // The machine of a member that was left behind may be used for another cluster by now.
-    const Standing* const data = UsableData(peer);
-    const bool is_stranger =
-        data != nullptr && ListedAt(own.membership, peer.url).none() &&
-        HoldsOtherHistory(own, *data) && !FindRecoveryWithout(*data, own) &&
-        !FindRecoveryWithout(own, *data) && !own.membership.voters.empty() &&
-        !std::ranges::contains(only_in_flags, peer.url) &&
-        !std::ranges::contains(flags_.members, data->name, &ClusterMember::name);
-    const bool was_removed = peer.waiting && peer.waiting->wait == Wait::kForMembers;
-    const bool is_missed =
-        (Responds(peer) && !was_removed) || std::ranges::contains(urls_of_cluster, peer.url);
-    if (is_missed && !is_stranger) survey.nodes.push_back(std::move(peer));
+    if (BelongsInSurvey(own, flags_, urls_of_cluster, peer))
+      survey.nodes.push_back(std::move(peer));
   }
   if (flags_.has_backup() && !wish.skips_backup()) {
     survey.backups = world_->ListBackups(kSurveyBackupPatienceMs, /*may_create=*/false);

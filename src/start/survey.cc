@@ -38,8 +38,33 @@ const Urls& OwnUrlsOf(const Peer& node) {
 }
 
 bool IsBetterSurvivor(const Standing& a, const Standing& b) {
-  return std::tuple(!a.is_damaged, a.last.term, a.last.index, b.member) >
-         std::tuple(!b.is_damaged, b.last.term, b.last.index, a.member);
+  // A member that has just joined is intact, but has nothing.
+  return std::tuple(!a.last.index.none(), !a.is_damaged, a.last.term, a.last.index, b.member) >
+         std::tuple(!b.last.index.none(), !b.is_damaged, b.last.term, b.last.index, a.member);
+}
+
+const backup::Series* FindLaterHistory(const Survey& survey, const Standing& data) {
+  if (!survey.backups || !survey.backups->ok()) return nullptr;
+  const std::vector<backup::Series>& all = **survey.backups;
+  std::set<HistoryId> line{data.history.id};
+  for (const HistoryBranch& branch : data.history.ancestors) line.insert(branch.id);
+  for (const backup::Series& series : all) {
+    const auto has_seen_it = [&](const backup::Series& own) {
+      const auto seen = own.label.known.find(series.name);
+      return own.id() == data.history.id && seen != own.label.known.end() && seen->second > 0;
+    };
+    const auto is_shared = [&line](const HistoryBranch& branch) {
+      return line.contains(branch.id);
+    };
+    const auto has_replaced_it = [&](const backup::Series& own) {
+      return own.id() == data.history.id && series.label.known.contains(own.name);
+    };
+    const bool is_related = std::ranges::any_of(series.label.history.ancestors, is_shared) ||
+                            std::ranges::any_of(all, has_replaced_it);
+    if (is_related && !line.contains(series.id()) && std::ranges::none_of(all, has_seen_it))
+      return &series;
+  }
+  return nullptr;
 }
 
 std::vector<Side> FindSides(const Survey& survey) {

@@ -22,6 +22,7 @@ struct Survey {
   // The URL of a member that has lately begun to go on alone. It responds to nobody until it has restarted.
   std::string going_alone = {};
   uint64_t random = 0;
+  std::vector<ClusterMember> in_flags = {};
 };
 
 // Holds the nodes that have one history.
@@ -38,9 +39,15 @@ struct Side {
 // Returns the data that the node could go on with, or null.
 const Standing* UsableData(const Peer& node);
 inline bool Responds(const Peer& node) { return node.standing || node.waiting; }
+inline bool IsHeldByBackup(const Peer& node) {
+  return node.standing && node.standing->is_held_by_backup();
+}
 std::string NameOf(const Peer& node);
 const Urls& OwnUrlsOf(const Peer& node);  // of one that responds
 bool IsBetterSurvivor(const Standing& a, const Standing& b);
+// Returns the series of a history that has replaced the member's, or has begun beside it, unless its cluster
+// has run since it saw that series. A survivor can't catch up from such a series.
+const backup::Series* FindLaterHistory(const Survey& survey, const Standing& data);
 std::vector<Side> FindSides(const Survey& survey);
 // Returns whether enough of the side's members run to elect a leader.
 bool MayElect(const Side& side);

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "start/decide_doubt.h"
+#include "start/decide_running.h"
 #include "start/rules.h"
 
 namespace raftkv::start {
@@ -158,7 +159,7 @@ TEST_F(AssessTest, ASiteThatStartsColdDoubtsUntilItMeetsTheOtherOrAMemberThatSer
       << "a standby can't serve alone";
 }
 
-TEST_F(AssessTest, ARivalCountsUntilItsPlaceIsGivenToANewMember) {
+TEST_F(AssessTest, ARivalCountsUntilAnOperatorGivesItUp) {
   Standing own = Runs(1, 20);
   own.outline.lineage =
       raft::Lineage().With({Index(1), Term(1), 11}).With({Index(10), Term(2), 22});
@@ -169,6 +170,41 @@ TEST_F(AssessTest, ARivalCountsUntilItsPlaceIsGivenToANewMember) {
   EXPECT_EQ(ReviseDoubts(met, own, {}, PeersOf(1)).wait(), Wait::kSplit);
   own.membership.voters.erase(NodeId(3));
   EXPECT_EQ(ReviseDoubts(met, own, {}, PeersOf(1)).wait(), Wait::kNone);
+
+  const auto wait_with = [&](NodeId fresh) {
+    Standing healed = own;
+    healed.membership.learners.insert(fresh);
+    healed.membership.info[fresh].peer_urls = {"u3"};
+    Runs(3, 20).outline = own.outline;
+    return ReviseDoubts(met, healed, {}, PeersOf(1)).wait();
+  };
+  EXPECT_EQ(wait_with(IdThatGivesUp(own.history, uint64_t{5} << 32)), Wait::kNone);
+  EXPECT_EQ(wait_with(NodeId(77)), Wait::kSplit) << "--heal gives up no writes";
+}
+
+TEST_F(AssessTest, TwoSurvivorsThatHaveEachGoneOnAloneAreRivals) {
+  const auto recover = [](Standing* member, uint64_t id) {
+    ClusterHistory& history = member->history;
+    history.ancestors.insert(history.ancestors.begin(),
+                             {history.id, history.cluster, member->last, 0, 1000, true});
+    history.id = HistoryId(id);
+    history.cluster = ClusterId(id);
+  };
+  Standing own = Runs(1, 20);
+  recover(&own, 100);
+  Standing& other = Runs(2, 20);
+  EXPECT_EQ(ReviseDoubts({}, own, {}, PeersOf(1)).wait(), Wait::kNone);
+  recover(&other, 200);
+  EXPECT_EQ(ReviseDoubts({}, own, {}, PeersOf(1)).wait(), Wait::kSplit);
+}
+
+TEST_F(AssessTest, AMemberThatHasJustJoinedIsNoIntactCopy) {
+  members_.voters = {NodeId(1)};
+  Leads(1, &Runs(1, 20));
+  running_[1].standing->is_damaged = true;
+  Runs(4, 0, /*term=*/0);
+  EXPECT_THAT(At(1)->summary(), HasSubstr("No member that responds has intact data"));
+  EXPECT_FALSE(At(1)->is_busy());
 }
 
 TEST_F(AssessTest, FlagsThatAreMerelyOutOfDateRaiseNoDoubt) {
@@ -180,6 +216,37 @@ TEST_F(AssessTest, FlagsThatAreMerelyOutOfDateRaiseNoDoubt) {
   EXPECT_THAT(UrlsOnlyInFlags(own, flags), ElementsAre());
   flags.members[1] = {NodeId(80), "other", {"u8"}};
   EXPECT_THAT(UrlsOnlyInFlags(own, flags), ElementsAre("u8", "u7"));
+}
+
+TEST_F(AssessTest, ADamagedLeaderTurnsToAnIntactVoterAndAFollowerToItsLeader) {
+  for (const uint64_t id : {1, 2, 3, 4}) Leads(id, &Runs(id, 10));
+  Standing& first = *running_[1].standing;
+  Standing& second = *running_[2].standing;
+  second.leader = NodeId(1);
+  first.is_damaged = second.is_damaged = true;
+  const auto healer_of = [this](const Standing& own) {
+    const std::vector<Peer> peers = PeersOf(own.member.value());
+    const Peer* const healer = FindHealer(own, peers);
+    return healer == nullptr ? "" : healer->url;
+  };
+  EXPECT_EQ(healer_of(first), "u3");
+  EXPECT_EQ(healer_of(second), "");
+  second.leader = NodeId(3);
+  EXPECT_EQ(healer_of(second), "u3");
+  running_.erase(3);
+  EXPECT_EQ(healer_of(first), "");
+}
+
+TEST_F(AssessTest, AClockIsJudgedByTheMajority) {
+  const Standing own = Runs(1, 10);
+  EXPECT_FALSE(FindClockLead(own, PeersOf(1)).is_compared);
+  Runs(2, 10);
+  running_[2].clock_ahead_ms = -60'000;
+  EXPECT_FALSE(FindClockLead(own, PeersOf(1)).is_agreed);
+  Runs(3, 10);
+  running_[3].clock_ahead_ms = -60'100;
+  EXPECT_TRUE(FindClockLead(own, PeersOf(1)).is_agreed);
+  EXPECT_EQ(FindClockLead(own, PeersOf(1)).ahead_ms, 60'000);
 }
 
 }  // namespace

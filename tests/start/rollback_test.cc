@@ -89,6 +89,32 @@ TEST_F(NewerBackupTest, ThePositionDecidesWithinAHistory) {
   EXPECT_FALSE(IsNewer(forked));
 }
 
+TEST_F(NewerBackupTest, AMemberThatIsBehindWaitsUnlessItsClusterWorksOrAnOperatorHasChosen) {
+  using enum ComparisonResult::Action;
+  EXPECT_EQ(CompareWithBackup({log_, {own_}}).action, kPass);
+  Comparison facts{log_, {SeriesOf("own", log_.history, 21)}};
+  EXPECT_EQ(CompareWithBackup(facts).action, kHold);
+  EXPECT_EQ(CompareWithBackup(facts).state, Rollback::kBehind);
+  facts.record.mutable_about_backup()->set_kind(RecoverRequest::RESTORE);
+  EXPECT_EQ(CompareWithBackup(facts).state, Rollback::kRejected);
+  facts.record.mutable_about_backup()->set_kind(RecoverRequest::KEEP_DATA);
+  EXPECT_EQ(CompareWithBackup(facts).action, kBeginHistory);
+
+  facts.record.Clear();
+  facts.is_checked = true;
+  EXPECT_EQ(CompareWithBackup(facts).action, kFollow);
+  facts.leads = true;
+  EXPECT_EQ(CompareWithBackup(facts).action, kBeginHistory);
+}
+
+TEST_F(NewerBackupTest, AMissingBackupIsLookedForDuringAnHour) {
+  Comparison facts{log_, {}};
+  facts.log.site.series = {"own"};
+  EXPECT_EQ(CompareWithBackup(facts).action, ComparisonResult::Action::kPassForNow);
+  facts.ran_ms = 3'600'000;
+  EXPECT_EQ(CompareWithBackup(facts).action, ComparisonResult::Action::kPass);
+}
+
 TEST_F(NewerBackupTest, ChangesAfterTheLastMarkCount) {
   own_.changes = {{Index(21), Index(22)}};
   EXPECT_TRUE(FindNewerBackup(log_, {own_}));

@@ -79,6 +79,8 @@ std::unique_ptr<Cluster> HistoryJudge::Begin(const Host& host, const datadir::Di
   }
   Cluster& parent = *clusters_.at(branch->id);
   cluster->root = parent.root;
+  cluster->parent = &parent;
+  cluster->is_recovered = branch->is_recovery;
   const store::AppliedRecord applied = found.kv_store->applied();
   if (!branch->is_recovery) {
     if (host.flags.restore.if_empty) world_->losses->GiveUpAllButBackup(host.site(), &parent);

@@ -12,6 +12,16 @@ namespace {
 // A member looks for the nodes that it has left behind every five seconds, and each look may take two.
 constexpr uint64_t kNoticeWithinUs = 15 * kSecond;
 
+// The operator of a recovery has agreed that there are two clusters if the others still run.
+bool WasRecoveredBeside(const Cluster* own, const Cluster* other) {
+  std::set<const Cluster*> line;
+  for (; other != nullptr; other = other->parent) line.insert(other);
+  for (; own != nullptr && !line.contains(own); own = own->parent) {
+    if (own->is_recovered) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 void LossJudge::NoteWhoIsCutOff() {
@@ -33,7 +43,19 @@ bool LossJudge::HasLongReached(const Host& host, const Host& other) const {
 void LossJudge::OnStarted(const Host& host) {
   std::set<uint64_t>& backed_up = backed_up_at_start_[&host] = {};
   for (const auto& [id, write] : owed_) {
-    if (write.site == host.site() && world_->backups->CanRestore(id)) backed_up.insert(id);
+    // Nothing in the backup says whether a history that it has never seen came before an unrelated one.
+    const bool can_compare =
+        write.cluster->root == host.cluster()->root || world_->backups->HasSeriesOf(host.cluster());
+    if (write.site == host.site() && world_->backups->CanRestore(id) && can_compare &&
+        !WasRecoveredBeside(host.cluster(), write.cluster)) {
+      backed_up.insert(id);
+    }
+  }
+  // A member that rejoins running ones goes by what they have found.
+  for (const auto& other : world_->hosts) {
+    if (other.get() == &host || !other->runs() || other->cluster() != host.cluster()) continue;
+    const std::set<uint64_t>& theirs = backed_up_at_start_[other.get()];
+    std::erase_if(backed_up, [&theirs](uint64_t id) { return !theirs.contains(id); });
   }
 }
 
@@ -52,6 +74,7 @@ void LossJudge::OnAcknowledged(const Host& host, uint64_t write) {
       throw Violation(fmt::format("{} serves without write {}, which the backup had at its start",
                                   host.name(), id));
     }
+    if (owed.at + kNoticeWithinUs > world_->now()) continue;
     for (const auto& other : world_->hosts) {
       if (other->site() != host.site() || !HasLongReached(host, *other) ||
           other->cluster()->root != own->root) {
@@ -64,7 +87,7 @@ void LossJudge::OnAcknowledged(const Host& host, uint64_t write) {
       }
     }
   }
-  owed_[write] = {host.site(), own};
+  owed_[write] = {host.site(), own, world_->now()};
 }
 
 void LossJudge::GiveUp(int site, const std::function<bool(uint64_t, const Write&)>& is_meant) {

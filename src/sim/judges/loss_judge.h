@@ -34,6 +34,7 @@ class LossJudge {
   struct Write {
     int site = 0;
     const Cluster* cluster = nullptr;
+    uint64_t at = 0;
   };
 
   void GiveUp(int site, const std::function<bool(uint64_t, const Write&)>& is_meant);

@@ -8,24 +8,13 @@ import subprocess
 import pytest
 from backup.copies import finding, has_set_aside, put_copies_back, take_copies, wait_serves, write
 from harness.auth import outcome
-from harness.backups import QUICK, use_bucket, values, wait_backed_up
+from harness.backups import use_bucket, values, wait_backed_up
 from harness.cluster import BIN_DIR
 from harness.s3_mock import S3Mock
 from harness.sites import divide, wait_for_roles
 from harness.tools import members, raftkvctl, replace_member, run_raftkvctl
 from harness.wait import wait_until
 from harness.waiting import recover
-
-
-@pytest.fixture
-def place(tmp_path):
-    (tmp_path / "backup").mkdir()
-    return tmp_path / "backup"
-
-
-@pytest.fixture
-def make(make_cluster, place):
-    return lambda size, **flags: make_cluster(size, backup_to=place, **QUICK, **flags)
 
 
 def choices(node, *expected):
@@ -186,6 +175,20 @@ def test_a_damaged_single_node_makes_way_for_its_backup(make):
     raftkvctl([], "recover", node.data_dir, "--choose", "restore")
     wait_serves([node.start()], b"kept")
     assert has_set_aside(node)
+
+
+def test_a_restore_of_an_earlier_revision_keeps_its_point_through_a_crash(make):
+    cluster = make(3).start()
+    n1 = cluster.nodes[0]
+    revision = write(cluster, b"wanted")
+    write(cluster, b"later")
+    lose_volumes(cluster, cluster.nodes[1:])
+    (n1.db_dir / "CURRENT").unlink()
+    raftkvctl([], "recover", n1.data_dir, "--choose", "restore", "--to", f"revision:{revision}")
+    n1.start()
+    wait_until(lambda: has_set_aside(n1), n1.log_tail, 30)
+    n1.kill()
+    wait_serves([node.start() for node in cluster.nodes], b"wanted")
 
 
 def test_a_survivor_goes_on_and_the_writes_that_it_lacked_can_be_listed(make_cluster):

@@ -1,5 +1,7 @@
 #include "tools/ctl/recover/situation_text.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -31,6 +33,11 @@ std::string AlignColumns(const std::vector<SituationRow>& rows) {
   return text;
 }
 
+std::string StateText(const Situation::Node& node) {
+  return absl::AsciiStrToLower(
+      absl::StrReplaceAll(Situation::Node::State_Name(node.state()), {{"STATE_", ""}, {"_", " "}}));
+}
+
 std::string RevisionOrNothing(int64_t revision) {
   return revision == 0 ? "" : std::to_string(revision);
 }
@@ -41,7 +48,7 @@ std::string MomentOrNothing(int64_t time_ms) { return time_ms == 0 ? "" : Format
 std::string DescribeSituation(const Situation& situation) {
   std::vector<SituationRow> rows{{"NODE", "AT", "STATE", "HISTORY", "REVISION", "AS OF"}};
   for (const Situation::Node& node : situation.nodes()) {
-    rows.push_back({node.name(), node.peer_url(), node.state(), node.history(),
+    rows.push_back({node.name(), node.peer_url(), StateText(node), node.history(),
                     RevisionOrNothing(node.revision()), MomentOrNothing(node.last_write_ms())});
   }
   const std::string& place = situation.backup_place();
@@ -91,7 +98,7 @@ nlohmann::ordered_json SituationAsJson(const Situation& situation) {
   for (const Situation::Node& node : situation.nodes()) {
     json["nodes"].push_back({{"name", node.name()},
                              {"peer_url", node.peer_url()},
-                             {"state", node.state()},
+                             {"state", StateText(node)},
                              {"history", node.history()},
                              {"revision", node.revision()},
                              {"time_ms", node.last_write_ms()},

@@ -71,7 +71,7 @@ StatusOr<StoppedMembers> ExamineStoppedMembers(const std::vector<std::string>& d
   for (const std::string& directory : directories) {
     Situation::Node& line = *found.situation.add_nodes();
     const StatusOr<datadir::Survivor> survivor = ExamineStopped(directory, &line);
-    line.set_state(survivor.ok() ? "stopped" : "damaged");
+    line.set_state(survivor.ok() ? Situation::Node::STATE_STOPPED : Situation::Node::STATE_DAMAGED);
     if (!survivor.ok()) {
       line.set_detail(AsProtoText(directory + " can't be used: " + survivor.status().message()));
       continue;
