@@ -95,14 +95,17 @@ bool GiveUpLog(const Peer& node, const std::string& owners, const Standing& kept
   return true;
 }
 
-// Members that a recovery has left out don't run, but still have their data.
-void GiveUpDataOfWaitingNodes(const Survey& survey, const backup::Series* series, Choice* choice) {
+// Members that a recovery has left out don't run, but still have their data. Returns whether they
+// have writes that `series` lacks.
+bool GiveUpDataOfWaitingNodes(const Survey& survey, const backup::Series* series, Choice* choice) {
+  bool loses_writes = false;
   for (const Peer& node : survey.nodes) {
     if (node.standing || UsableData(node) == nullptr) continue;
     if (!GiveUpLog(node, NameOf(node), series ? StandingOf(*series) : Standing(), choice)) continue;
     choice->add_gives_up(AsProtoText("writes of " + NameOf(node)));
-    choice->set_is_default(false);
+    loses_writes = true;
   }
+  return loses_writes;
 }
 
 void DescribeGoingOn(const Survey& survey, const Side& side, const Standing& survivor,
@@ -265,7 +268,7 @@ StatusOr<Choice> ChooseToGoOnAlone(const Survey& survey, const Side& side, const
   }
   // The operator is shown what the backup has, so the survivor need not refuse for that.
   if (!wish.offers_only_going_on() && FindLaterHistory(survey, data) != nullptr)
-    request.set_ignores_better_survivors(true);
+    request.set_ignores_later_history(true);
   Choice choice = NewChoice("keep-" + data.name, "Go on with the data of " + data.name);
   DescribeGoingOn(survey, side, data, request, &choice);
   if (wish.ignores_better_survivors() && side.best != &survivor)
@@ -406,10 +409,12 @@ Choice ChooseNewerBackup(const Survey& survey, const Side& side, const Peer& hel
   const auto ahead = std::ranges::find_if(side.nodes, [](const Peer* node) {
     return UsableData(*node)->rollback == Rollback::kConflict;
   });
+  const bool loses_writes = GiveUpDataOfWaitingNodes(survey, series, &choice);
   if (ahead == side.nodes.end()) {
-    Say("Loses no write that a member has. Writes that never reached the backup stay lost.",
+    Say(std::string(loses_writes ? "" : "Loses no write that a member has. ") +
+            "Writes that never reached the backup stay lost.",
         &choice);
-    choice.set_is_default(true);
+    choice.set_is_default(!loses_writes);
   } else if (series == nullptr ||
              !GiveUpLog(**ahead, NameOf(**ahead), StandingOf(*series), &choice)) {
     Say("Loses the writes of " + NameOf(**ahead) + " that the backup lacks.", &choice);
@@ -418,7 +423,6 @@ Choice ChooseNewerBackup(const Survey& survey, const Side& side, const Peer& hel
   Say("The members' data is kept in a folder set-aside.TIME. " + std::string(kWatchersReadAgain),
       &choice);
   AddStep(RecoverRequest::RESTORE, held, &choice);
-  GiveUpDataOfWaitingNodes(survey, series, &choice);
   for (const Peer& node : survey.nodes) {
     if (!node.standing && UsableData(node) != nullptr)
       AddStep(RecoverRequest::RESTORE, node, &choice);
@@ -470,7 +474,7 @@ Choice ChooseToRestore(const Survey& survey, const backup::Series* series, bool 
           std::string(kWatchersReadAgain),
       &choice);
   choice.add_gives_up("the volumes");
-  GiveUpDataOfWaitingNodes(survey, series, &choice);
+  if (GiveUpDataOfWaitingNodes(survey, series, &choice)) choice.set_is_default(false);
   NameMembers(survey, step, &choice);
   return choice;
 }

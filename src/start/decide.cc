@@ -240,7 +240,7 @@ Decision DecideRecovery(const Facts& facts) {
   if (allowed.ok() && facts.flags.has_backup()) {
     if (!facts.newer_backup) return {Action::kCompareBackup};
     const auto& newer = *facts.newer_backup;
-    if (newer.ok() && !request.ignores_better_survivors())
+    if (newer.ok() && !request.ignores_better_survivors() && !request.ignores_later_history())
       allowed = CheckIsNotSuperseded(directory, *newer);
   }
   if (allowed.ok()) {

@@ -46,7 +46,8 @@ bool IsRival(const Standing& own, const Peer& peer, std::span<const Peer> peers,
   // Only the side that was left behind can tell whether it has gone on.
   if (FindRecoveryWithout(other, own))
     return was_rival || other.wait == Wait::kSplit || other.is_contradicted;
-  if (AreRecoveredApart(own, other)) return true;
+  if (const auto recovery = FindRecoveryBeside(own, other))
+    return was_rival || other.last_write.index > recovery->position.index;
   // A rival that has begun yet another history has taken its writes along.
   if (own.history.id != other.history.id) return was_rival;
   return !own.history.id.none() &&

@@ -14,6 +14,8 @@
 namespace raftkv::start {
 namespace {
 
+constexpr int64_t kLeftOutPatienceMs = int64_t{7} * 24 * 3600 * 1000;
+
 std::span<const Peer> PeersIn(const Facts& facts) {
   return facts.peers ? *facts.peers : std::span<const Peer>();
 }
@@ -179,11 +181,14 @@ Urls UrlsToRestore(const Facts& facts) {
       members.contains(facts.flags.peer_urls.front()) && std::ranges::all_of(listed, was_member);
   if (!is_out_of_date) return listed;
   Urls wanted(members.begin(), members.end());
-  // The backup shows those that a recovery has left out as removed too, but they may have gone on.
-  const auto is_recovery = [](const HistoryBranch& each) {
-    return each.is_recovery && !each.is_rollback;
+  // The backup shows those that a recovery has left out as removed too, but they may have gone on. If that
+  // was long ago, their own series shows it.
+  const auto is_recent_recovery = [&backups](const HistoryBranch& each) {
+    return each.is_recovery && !each.is_rollback &&
+           backups.front().LastTimeMs() - each.time_ms < kLeftOutPatienceMs;
   };
-  if (std::ranges::any_of(newest.history.ancestors, is_recovery)) AddUrls(listed, {}, &wanted);
+  if (std::ranges::any_of(newest.history.ancestors, is_recent_recovery))
+    AddUrls(listed, {}, &wanted);
   return wanted;
 }
 

@@ -20,7 +20,8 @@ bool IsStranger(const Standing& own, const Flags& flags, const Peer& peer) {
   const Standing* const data = UsableData(peer);
   return data != nullptr && ListedAt(own.membership, peer.url).none() &&
          HoldsOtherHistory(own, *data) && !FindRecoveryWithout(*data, own) &&
-         !FindRecoveryWithout(own, *data) && !own.membership.voters.empty() &&
+         !FindRecoveryWithout(own, *data) && !FindRecoveryBeside(own, *data) &&
+         FindMember(peer, own.peer_urls) == nullptr && !own.membership.voters.empty() &&
          !std::ranges::contains(UrlsOnlyInFlags(own, flags), peer.url) &&
          !std::ranges::contains(flags.members, data->name, &ClusterMember::name);
 }

@@ -108,14 +108,17 @@ std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Stan
   return FindRecoveryByOperator(other.history, own.history);
 }
 
-bool AreRecoveredApart(const Standing& own, const Standing& other) {
-  if (own.history.id == other.history.id) return false;
+std::optional<HistoryBranch> FindRecoveryBeside(const Standing& own, const Standing& other) {
+  if (own.history.id == other.history.id || BranchOff(other.history, own.history.id) != nullptr)
+    return std::nullopt;
+  bool was_recovered = false;
   for (const HistoryBranch& branch : own.history.ancestors) {
     if (!branch.is_recovery || branch.id == other.history.id) break;
-    if (FindRecovery(other.history, {branch.id, branch.cluster}))
-      return BranchOff(other.history, own.history.id) == nullptr;
+    was_recovered = was_recovered || !branch.is_rollback;
+    const auto theirs = FindRecoveryByOperator(other.history, {branch.id, branch.cluster});
+    if (was_recovered && theirs) return theirs;
   }
-  return false;
+  return std::nullopt;
 }
 
 bool WentOnAfter(const HistoryBranch& recovery, const Peer& recovered, const Standing& own,

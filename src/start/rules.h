@@ -37,8 +37,8 @@ Admission AdmitCaller(const Standing& own, const Standing& caller);
 // Returns the recovery by which `other` has left this member's history.
 std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Standing& other);
 
-// Returns whether two operators' recoveries have made the two histories of one cluster.
-bool AreRecoveredApart(const Standing& own, const Standing& other);
+// Returns the recovery by which `other` has left a history that this member has left by another recovery.
+std::optional<HistoryBranch> FindRecoveryBeside(const Standing& own, const Standing& other);
 
 // Returns whether this member's cluster has writes that `recovery` lacks, and was still working when
 // it was made. An operator who recovers gives up the writes of lost members, but not those.

@@ -48,7 +48,11 @@ const backup::Series* FindLaterHistory(const Survey& survey, const Standing& dat
   const std::vector<backup::Series>& all = **survey.backups;
   std::set<HistoryId> line{data.history.id};
   for (const HistoryBranch& branch : data.history.ancestors) line.insert(branch.id);
+  // A copy that is tried out at other addresses has replaced nothing.
+  const std::set<std::string> owned =
+      backup::OwnedBy({data.membership, data.member, data.peer_urls}, all);
   for (const backup::Series& series : all) {
+    if (!owned.contains(series.name)) continue;
     const auto has_seen_it = [&](const backup::Series& own) {
       const auto seen = own.label.known.find(series.name);
       return own.id() == data.history.id && seen != own.label.known.end() && seen->second > 0;

@@ -195,6 +195,8 @@ TEST_F(AssessTest, TwoSurvivorsThatHaveEachGoneOnAloneAreRivals) {
   Standing& other = Runs(2, 20);
   EXPECT_EQ(ReviseDoubts({}, own, {}, PeersOf(1)).wait(), Wait::kNone);
   recover(&other, 200);
+  EXPECT_EQ(ReviseDoubts({}, own, {}, PeersOf(1)).wait(), Wait::kNone) << "it has taken no write";
+  other.last = other.last_write = {Index(25), Term(3)};
   EXPECT_EQ(ReviseDoubts({}, own, {}, PeersOf(1)).wait(), Wait::kSplit);
 }
 

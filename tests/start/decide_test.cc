@@ -360,7 +360,8 @@ TEST(Decide, ARestoreTakesTheMembersInTheBackupIfItShowsThatTheFlagsAreOutOfDate
       Decide(facts).members,
       (std::vector<ClusterMember>{{{}, "n1", {"u1"}}, {{}, "n3", {"u3"}}, {{}, "n4", {"u4"}}}));
   // After a recovery, the backup can't tell a member that was removed from one that has gone on.
-  (**facts.backups)[0].label.history.ancestors = {{.id = HistoryId(9), .is_recovery = true}};
+  (**facts.backups)[0].label.history.ancestors = {
+      {.id = HistoryId(9), .time_ms = (**facts.backups)[0].LastTimeMs(), .is_recovery = true}};
   EXPECT_THAT(DecideAfterOffer(facts).why, HasSubstr("also had members at u2"));
   // A listed machine that the backup has never known is meant to be a member.
   facts.backups = std::vector{SeriesAt({"u1", "u3", "u4"})};

@@ -53,7 +53,9 @@ void LossJudge::OnStarted(const Host& host) {
   }
   // A member that rejoins running ones goes by what they have found.
   for (const auto& other : world_->hosts) {
-    if (other.get() == &host || !other->runs() || other->cluster() != host.cluster()) continue;
+    if (other.get() == &host || !other->runs() || other->cluster() != host.cluster() ||
+        host.is_cut_off || other->is_cut_off)
+      continue;
     const std::set<uint64_t>& theirs = backed_up_at_start_[other.get()];
     std::erase_if(backed_up, [&theirs](uint64_t id) { return !theirs.contains(id); });
   }

@@ -248,6 +248,39 @@ def test_both_sides_of_a_split_stop_serving_once_they_meet(make_cluster, kept):
     assert all(values(node) == {b"k": kept.encode()} for node in cluster.nodes)
 
 
+def test_two_survivors_that_have_each_gone_on_alone_stop_serving_once_they_meet(make_cluster):
+    cluster = make_cluster(3).start()
+    n1, n2, n3 = cluster.nodes
+    cluster.kill()
+    for node in (n1, n2):
+        raftkvctl([], "recover", node.data_dir)
+        node.start().wait_ready().client.put(b"k", node.name.encode())
+        node.stop()
+    cluster.leader_of_term.clear()
+    for node in (n1.start(), n2.start()):
+        wait_until(lambda: "another history" in str(outcome(node.client.get, b"k")), node.log_tail, 30)
+    assert "Loses the writes of n1" in " ".join(choices(n1, "keep-n1", "keep-n2")["keep-n2"]["effects"])
+    recover(n1, "--choose", "keep-n2")
+    wait_serves([n1, n2, n3.start()], b"n2")
+
+
+def test_the_backup_of_a_lost_survivor_is_offered_to_the_members_that_it_left_out(make):
+    cluster = make(3).start()
+    n1, n2, n3 = cluster.nodes
+    write(cluster, b"before")
+    cluster.kill()
+    raftkvctl([], "recover", n1.data_dir)
+    cluster.leader_of_term.clear()
+    n1.start().wait_ready().client.put(b"k", b"after")
+    wait_backed_up(n1)
+    lose_volumes(cluster, [n1, n2])
+    for node in cluster.nodes:
+        node.start()
+    wait_until(lambda: b"restore:" in run_raftkvctl([n3], "recover", "--dry-run").stdout, n3.log_tail, 40)
+    recover(n3, "--choose", "restore")
+    wait_serves(cluster.nodes, b"after")
+
+
 def test_one_snapshot_restored_three_times_alone_gives_one_cluster_and_one_owner(make_cluster, tmp_path):
     cluster = make_cluster(3).start()
     write(cluster, b"kept")
