@@ -29,6 +29,7 @@ class Cluster {
   const int site;
   const Cluster* root = this;  // the founded history from which this one descends
   const Cluster* parent = nullptr;
+  uint64_t begun_at = 0;
   bool is_recovered = false;  // from the parent, and not restored
   // Each of these uses only members above it.
   Checker checker;

@@ -355,7 +355,8 @@ class Assessment {
         return !Responds(node) && ShareUrl(member.peer_urls, {node.url});
       };
       if (FindMember(*side.witness, member.peer_urls) == nullptr &&
-          std::ranges::any_of(survey_.nodes, is_silent))
+          (std::ranges::any_of(survey_.nodes, is_silent) ||
+           ShareUrl(member.peer_urls, survey_.outsiders)))
         Offer(ChooseToHeal(survey_, side, member));
     }
     const auto is_well = [](const Line& node) {

@@ -31,6 +31,27 @@ std::optional<backup::NewerBackup> FindEarlierCluster(const Comparison& facts) {
                              .has_all_writes = log.last_write.none()};
 }
 
+// The volumes may have gone missing again before the restored cluster had begun its backup. A second restore
+// then knows nothing of the first.
+std::optional<backup::NewerBackup> FindSecondRestore(const Comparison& facts) {
+  const backup::OwnLog& log = facts.log;
+  const StartRecord::Restore& restore = facts.record.restore();
+  if (restore.history() != log.history.id.value() || restore.series_before().empty() ||
+      !log.site.series.empty() ||
+      std::ranges::contains(facts.series, log.history.id, &backup::Series::id)) {
+    return std::nullopt;
+  }
+  const std::set<std::string> owned = backup::OwnedBy(log.site, facts.series);
+  backup::NewerBackup newer{.has_successor = true, .has_all_writes = false};
+  for (const backup::Series& series : facts.series) {
+    if (!owned.contains(series.name) || std::ranges::contains(restore.series_before(), series.name))
+      continue;
+    newer.series.push_back(series);
+    newer.revision = std::max(newer.revision, StandingOf(series).revision);
+  }
+  return newer.series.empty() ? std::nullopt : std::optional(newer);
+}
+
 // The backup's disk may be mounted late. The leader then begins a new series, and notes the loss there.
 bool IsBackupMissing(const Comparison& facts) {
   const auto& seen = facts.log.site.series;
@@ -56,7 +77,9 @@ std::optional<backup::NewerBackup> FindNewer(const Comparison& facts) {
     });
   }
   std::optional<backup::NewerBackup> newer = backup::FindNewerBackup(facts.log, series);
-  return newer || facts.is_checked ? newer : FindEarlierCluster(facts);
+  if (newer || facts.is_checked) return newer;
+  newer = FindEarlierCluster(facts);
+  return newer ? newer : FindSecondRestore(facts);
 }
 
 // Returns kNone for a member that is silent.

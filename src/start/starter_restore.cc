@@ -160,7 +160,13 @@ Status Starter::Restore() {
   const std::string folder = RestoreFolder(flags);
   const HistoryId history = facts_.directory.prepared.value_or(PreparedRestore()).moment.history;
   const bool is_chosen = facts_.choice && (facts_.choice->serial() != 0 || !flags.restore.if_empty);
+  if (!facts_.backups) ListBackups();
   RAFTKV_RETURN_IF_ERROR(record_->Update([&](StartRecord* record) {
+    record->clear_restore();
+    if (facts_.backups && facts_.backups->ok()) {
+      for (const backup::Series& series : **facts_.backups)
+        record->mutable_restore()->add_series_before(series.name);
+    }
     record->mutable_restore()->set_history(history.value());
     record->mutable_restore()->set_time_ms(world_->WallMs());
     record->mutable_restore()->set_has_replaced_data(facts_.directory.is_catching_up());

@@ -125,6 +125,8 @@ RecoverResponse Supervisor::MakeSurvey(const MemberView& view, const RecoverRequ
   const Urls urls_of_cluster = UrlsToAsk(view);
   for (Peer& peer : *peers) {
     if (!ListedAt(own.membership, peer.url).none()) survey.expected.push_back(peer.url);
+    if (peer.waiting && peer.waiting->wait == Wait::kForMembers)
+      survey.outsiders.push_back(peer.url);
     if (BelongsInSurvey(own, flags_, urls_of_cluster, peer))
       survey.nodes.push_back(std::move(peer));
   }

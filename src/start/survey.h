@@ -23,6 +23,7 @@ struct Survey {
   std::string going_alone = {};
   uint64_t random = 0;
   std::vector<ClusterMember> in_flags = {};
+  Urls outsiders = {};  // of nodes that wait to be added, and may have been removed on purpose
 };
 
 // Holds the nodes that have one history.

@@ -115,6 +115,16 @@ TEST_F(NewerBackupTest, AMissingBackupIsLookedForDuringAnHour) {
   EXPECT_EQ(CompareWithBackup(facts).action, ComparisonResult::Action::kPass);
 }
 
+TEST_F(NewerBackupTest, ARestoreWithoutABackupOfItsOwnNoticesASecondOne) {
+  using enum ComparisonResult::Action;
+  Comparison facts{log_, {SeriesOf("source", {HistoryId(5), ClusterId(7)}, 9)}};
+  facts.record.mutable_restore()->set_history(log_.history.id.value());
+  facts.record.mutable_restore()->add_series_before("source");
+  EXPECT_EQ(CompareWithBackup(facts).action, kPass);
+  facts.series.push_back(SeriesOf("second", {HistoryId(6), ClusterId(7)}, 3));
+  EXPECT_EQ(CompareWithBackup(facts).action, kHold);
+}
+
 TEST_F(NewerBackupTest, ChangesAfterTheLastMarkCount) {
   own_.changes = {{Index(21), Index(22)}};
   EXPECT_TRUE(FindNewerBackup(log_, {own_}));

@@ -227,21 +227,24 @@ const Cluster* Site::ChooseHistory(bool prefers_working) {
   return chosen->cluster();
 }
 
+bool Site::MustRecoverHelp() const {
+  const auto is_own_and_intact = [this](const Host* host) {
+    return host->truth() == nullptr ||
+           (host->truth()->site == number_ && !host->truth()->is_rotten);
+  };
+  return world_->plan().HasOnly(Fault::kMishap) && world_->hosts.size() == size() &&
+         std::ranges::all_of(*this, is_own_and_intact) &&
+         std::ranges::any_of(*this, [this](const Host* host) { return CanSurvive(*host); });
+}
+
 void Site::Repair() {
-  if (world_->plan().of(Fault::kMishap) > 0 && RepairByRecover()) {
-    for (Host* host : *this) host->may_begin_empty = false;
-    return;
-  }
   if (world_->plan().of(Fault::kMishap) > 0) {
-    const auto is_own_and_intact = [this](const Host* host) {
-      return host->truth() == nullptr ||
-             (host->truth()->site == number_ && !host->truth()->is_rotten);
-    };
-    if (world_->plan().HasOnly(Fault::kMishap) && world_->hosts.size() == size() &&
-        std::ranges::all_of(*this, is_own_and_intact) &&
-        std::ranges::any_of(*this, [this](const Host* host) { return CanSurvive(*host); })) {
-      throw Stuck("recover does not make the cluster whole:" + ToString());
+    // Damage may come to light only at the end of the first try.
+    if (RepairByRecover() || (MustRecoverHelp() && RepairByRecover())) {
+      for (Host* host : *this) host->may_begin_empty = false;
+      return;
     }
+    if (MustRecoverHelp()) throw Stuck("recover does not make the cluster whole:" + ToString());
     world_->Count(Event::kRepairedByHand);
   }
   const uint64_t deadline = world_->now() + kRepairMaxUs;

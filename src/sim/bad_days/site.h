@@ -44,6 +44,7 @@ class Site : public Hosts {
   void FoundAgain() const;
   // Returns whether the cluster is whole.
   bool RepairByRecover();
+  bool MustRecoverHelp() const;
   bool IsFit(const start::Choice& choice) const;
 
   World* const world_;

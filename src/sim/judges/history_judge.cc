@@ -80,6 +80,7 @@ std::unique_ptr<Cluster> HistoryJudge::Begin(const Host& host, const datadir::Di
   Cluster& parent = *clusters_.at(branch->id);
   cluster->root = parent.root;
   cluster->parent = &parent;
+  cluster->begun_at = world_->now();
   cluster->is_recovered = branch->is_recovery;
   const store::AppliedRecord applied = found.kv_store->applied();
   if (!branch->is_recovery) {

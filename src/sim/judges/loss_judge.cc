@@ -46,8 +46,11 @@ void LossJudge::OnStarted(const Host& host) {
     // Nothing in the backup says whether a history that it has never seen came before an unrelated one.
     const bool can_compare =
         write.cluster->root == host.cluster()->root || world_->backups->HasSeriesOf(host.cluster());
+    // A working cluster outlives a mistaken recovery.
+    const bool has_run_beside = WasRecoveredBeside(write.cluster, host.cluster()) &&
+                                served_at_[host.cluster()] > write.cluster->begun_at;
     if (write.site == host.site() && world_->backups->CanRestore(id) && can_compare &&
-        !WasRecoveredBeside(host.cluster(), write.cluster)) {
+        !has_run_beside && !WasRecoveredBeside(host.cluster(), write.cluster)) {
       backed_up.insert(id);
     }
   }
@@ -89,6 +92,7 @@ void LossJudge::OnAcknowledged(const Host& host, uint64_t write) {
       }
     }
   }
+  served_at_[own] = world_->now();
   owed_[write] = {host.site(), own, world_->now()};
 }
 

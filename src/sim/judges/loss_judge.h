@@ -44,6 +44,7 @@ class LossJudge {
   World* const world_;
   std::map<uint64_t, Write> owed_;
   std::set<const Cluster*> given_up_;
+  std::map<const Cluster*, uint64_t> served_at_;
   std::map<const Host*, std::set<uint64_t>> backed_up_at_start_;
   std::map<const Host*, uint64_t> cut_off_at_;
   bool is_watching_ = false;
