@@ -150,6 +150,9 @@ Index SharedTo(const Standing& given_up, const Standing& kept) {
     return LastAlike(given_up, kept, std::min(given_up.last.index, recovery->position.index));
   if (const auto recovery = FindRecovery(lost, kept.history))
     return LastAlike(given_up, kept, std::min(kept.last.index, recovery->position.index));
+  const auto ours = FindRecoveryBeside(kept, given_up), theirs = FindRecoveryBeside(given_up, kept);
+  if (ours && theirs)
+    return LastAlike(given_up, kept, std::min(ours->position.index, theirs->position.index));
   // A restore has begun a new log since, so only the terms can be compared.
   if (const HistoryBranch* const branch = BranchOff(kept.history, lost.id)) {
     const auto period = given_up.outline.lineage.At(branch->position.index);

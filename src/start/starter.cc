@@ -391,11 +391,16 @@ Status Starter::Join(const Peer& cluster) {
 // Returns whether to decide again at once. The next answers show the new member, if there is one.
 bool Starter::Heal(const Peer& cluster) {
   const DirectoryFacts& directory = facts_.directory;
-  if (fresh_id_.none()) fresh_id_ = NodeId(world_->Random());
   const bool was_left_out =
       directory.removal == Removal::kLeftOut || cluster.failure.reason() == Reason::kLeftOut ||
       (directory.has_data() && directory.removal == Removal::kNone && cluster.standing &&
        FindRecoveryWithout(directory.standing, *cluster.standing));
+  // The id tells the cluster that a recovery has given this data up, and that it was not just lost.
+  if (fresh_id_.none()) {
+    fresh_id_ = was_left_out && directory.has_data()
+                    ? IdThatGivesUp(directory.standing.history, world_->Random())
+                    : NodeId(world_->Random());
+  }
   const NodeId running_as = directory.opens() ? directory.standing.member : NodeId();
   const Status healed =
       world_->AskToHeal(cluster, {facts_.flags.peer_urls, fresh_id_, was_left_out, running_as});

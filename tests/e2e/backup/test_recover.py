@@ -32,6 +32,7 @@ def choices(node, *expected):
 def says_everywhere(node, words, in_doctor=None):
     """The node refuses its clients, and gives the reason in its log, its probes, its page and doctor."""
     wait_until(lambda: words in str(outcome(node.client.get, b"k")), node.log_tail, 30)
+    wait_until(lambda: words in str(node.http_get("/health")[1]), node.log_tail, 5)
     assert words in outcome(node.client.range, b"k", serializable=True)
     assert outcome(node.client.put, b"k", b"refused").startswith("14 ")
     for path in ("/readyz", "/health"):
@@ -223,17 +224,17 @@ def test_a_survivor_goes_on_and_the_writes_that_it_lacked_can_be_listed(make_clu
 
 @pytest.mark.parametrize("kept", ["n1", "n2"])
 def test_both_sides_of_a_split_stop_serving_once_they_meet(make_cluster, kept):
-    cluster = make_cluster(3, proxied=True).start()
+    cluster = make_cluster(3).start()
     n1, n2, n3 = cluster.nodes
     write(cluster, b"before")
-    n2.pause(), n3.pause()
+    n2.kill(), n3.kill()
     wait_until(lambda: n1.metric("etcd_server_has_leader") == 0, "n1 is alone")
     recover(n1, "--yes")
     n1.client.put(b"k", b"n1")
-    n1.pause(), n2.resume(), n3.resume()
+    n1.kill(), n2.start(), n3.start()
     cluster.leader_of_term.clear()
     write(cluster, b"n2", [n2, n3], count=1)
-    n1.resume()
+    n1.start()
     for node in cluster.nodes:
         says_everywhere(node, "another history")
     # It lasts when the other side is out of sight again, and through a restart.

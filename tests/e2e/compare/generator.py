@@ -229,6 +229,7 @@ def sequence(seed: int) -> list[Step]:
     a.shuffle(groups)
     first: list[Step] = [call("Lease/LeaseGrant", ID=lease, TTL=_LONG_TTL) for lease in LEASES]
     first += [call("Auth/UserAdd", name="u", password=_PASSWORD, options={}), call("Auth/RoleAdd", name="r"),
+              call("Auth/UserGrantRole", user="u", role="r"), call("Auth/UserRevokeRole", name="u", role="r"),
               call("Auth/UserGrantRole", user="u", role="r")]
     first += [call("Auth/RoleGrantPermission", name="r", perm=keys | {"permType": "READWRITE"})
               for keys in (_permitted(a), a.one_of(_EVERYTHING, {"key": b"a", "range_end": b"m"}, _permitted(a)))]
