@@ -27,6 +27,12 @@ Message Core::MakeMessage(Term in_term, NodeId to, MessageBody body) const {
 
 // Returns false if the message must be ignored.
 bool Core::CheckLineage(const Message& message) {
+  // An old copy that starts under an earlier clock has a lower number than a former start, so the leader
+  // would ignore it. The remainder keeps two such starts from taking the same number.
+  constexpr uint64_t kRunsApart = 1'000'000;
+  if (const auto* beat = std::get_if<Heartbeat>(&message.body);
+      beat != nullptr && beat->heard_run > options_.run)
+    options_.run = beat->heard_run + 1 + options_.run % kRunsApart;
   if (!UsesLineage() || Mutated(Mutation::kForkUnnoticed)) return true;
   if (std::holds_alternative<InstallSnapshot>(message.body)) {
     // A snapshot says nothing about the entries before it, so a heartbeat must come first.

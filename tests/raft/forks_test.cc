@@ -68,6 +68,11 @@ TEST_F(ForksTest, ADeposedLeaderOfTheSameLogLearnsTheTerm) {
   EXPECT_FALSE(core_.is_contradicted());
 }
 
+TEST_F(ForksTest, AnOldCopyOutbidsTheStartThatTheLeaderHasLastHeardOf) {
+  const Output output = Hear(2, Kept(), Heartbeat{.heard_run = 500});
+  EXPECT_GT(std::get<HeartbeatResponse>(output.send.at(0).body).run, 500u);
+}
+
 TEST_F(ForksTest, ASnapshotIsTakenOnlyAfterTheLineage) {
   const Lineage next = Kept().With({Index(10), Term(4), 44});
   EXPECT_FALSE(TakesSnapshot(Term(4)));
