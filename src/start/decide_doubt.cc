@@ -62,9 +62,18 @@ bool IsGivenUp(const Standing& own, const StartRecord::Rival& rival) {
          listed == IdThatGivesUp({HistoryId(rival.history())}, listed.value());
 }
 
-// A member that has gone on alone may find its address in a cluster that was restored meanwhile.
-bool IsClaimedBy(const Peer& cluster, const Standing& own) {
-  return !own.leader.none() && FindMember(cluster, own.peer_urls) != nullptr;
+// A member that has gone on alone from an old copy may find its address in a cluster that was restored from
+// the same history. That cluster needs no quorum to have newer writes.
+bool IsClaimedBy(const Peer& peer, const Standing& own) {
+  if (own.leader.none() || !peer.standing) return false;
+  if (FindMember(peer, own.peer_urls) != nullptr) return true;
+  const Standing& other = *peer.standing;
+  const auto is_own_ancestor = [&own](HistoryId id) {
+    return std::ranges::contains(own.history.ancestors, id, &HistoryBranch::id);
+  };
+  return ListedAt(own.membership, peer.url).none() && !is_own_ancestor(other.history.id) &&
+         !ListedAt(other.membership, own.peer_urls.front()).none() &&
+         std::ranges::any_of(other.history.ancestors, is_own_ancestor, &HistoryBranch::id);
 }
 
 }  // namespace

@@ -16,13 +16,14 @@ constexpr int64_t kMissingBackupPatienceMs = 3'600'000;
 std::optional<backup::NewerBackup> FindEarlierCluster(const Comparison& facts) {
   const backup::OwnLog& log = facts.log;
   const HistoryId unchecked(facts.record.unchecked());
-  if (unchecked.none() || unchecked != log.history.id) return std::nullopt;
+  // A leader begins the cluster's own series only after it has compared.
+  if (unchecked.none() || unchecked != log.history.id ||
+      std::ranges::contains(facts.series, log.history.id, &backup::Series::id))
+    return std::nullopt;
   std::vector<backup::Series> earlier =
       backup::FindBackupsOf(facts.series, log.history.cluster,
                             Urls(log.site.peer_urls.begin(), log.site.peer_urls.end()));
-  std::erase_if(earlier, [&log](const backup::Series& series) {
-    return series.id() == log.history.id || !series.HasOrHadCopy();
-  });
+  std::erase_if(earlier, [](const backup::Series& series) { return !series.HasOrHadCopy(); });
   if (earlier.empty()) return std::nullopt;
   const int64_t revision = StandingOf(earlier.front()).revision;
   return backup::NewerBackup{.series = std::move(earlier),
@@ -105,11 +106,20 @@ ComparisonResult CompareWithBackup(const Comparison& facts) {
     return {facts.is_checked || !IsBackupMissing(facts) ? kPass : kPassForNow};
   if (facts.is_checked && !facts.leads) return {newer->has_forked ? kReportFork : kFollow, *newer};
   const RecoverRequest::Kind chosen = facts.record.about_backup().kind();
-  if (chosen == RecoverRequest::KEEP_DATA) return {kBeginHistory, *newer, Rollback::kAccepted};
+  const std::string& meant = facts.record.about_backup().history();
+  if (chosen == RecoverRequest::KEEP_DATA &&
+      (meant.empty() || meant == HistoryIdText(facts.log.history.id)))
+    return {kBeginHistory, *newer, Rollback::kAccepted};
   // A clone does not own the series of its original, and goes on as a history of its own.
   if (!newer->is_owned || facts.is_checked) return {kBeginHistory, *newer};
   if (chosen == RecoverRequest::RESTORE) return {kHold, *newer, Rollback::kRejected};
   return {kHold, *newer, newer->has_all_writes ? Rollback::kBehind : Rollback::kConflict};
+}
+
+void NoteChoice(RecoverRequest choice, HistoryId history, StartRecord* record) {
+  if (choice.kind() == RecoverRequest::KEEP_DATA && !history.none())
+    choice.set_history(HistoryIdText(history));
+  *record->mutable_about_backup() = std::move(choice);
 }
 
 Membership WithLaterMembers(Membership members, const backup::Label& newer) {

@@ -38,6 +38,10 @@ struct ComparisonResult {
 
 ComparisonResult CompareWithBackup(const Comparison& facts);
 
+// Notes an operator's KEEP_DATA or RESTORE. The first counts only for this history, because a crash or a
+// copy of the directory may keep it beyond the new history that it leads to.
+void NoteChoice(RecoverRequest choice, HistoryId history, StartRecord* record);
+
 // Adds the members that have joined since the copy was made, because they may have all the data.
 Membership WithLaterMembers(Membership members, const backup::Label& newer);
 

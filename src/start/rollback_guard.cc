@@ -1,6 +1,7 @@
 #include "start/rollback_guard.h"
 #include <fmt/core.h>
 #include <algorithm>
+#include <functional>
 #include <utility>
 #include "backup/histories.h"
 #include "backup/rebuild.h"
@@ -258,8 +259,10 @@ RecoverRequest::Kind RollbackGuard::choice() const {
 }
 
 void RollbackGuard::Choose(RecoverRequest::Kind choice) {
-  const Status written = started_.record->Update(
-      [choice](StartRecord* record) { record->mutable_about_backup()->set_kind(choice); });
+  RecoverRequest request;
+  request.set_kind(choice);
+  const Status written =
+      started_.record->Update(std::bind_front(NoteChoice, request, member_->View().history.id));
   if (!written.ok()) LogError("{}", written.message());
 }
 

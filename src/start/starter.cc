@@ -29,6 +29,9 @@ constexpr int64_t kFullListingMs = 15'000;
 // From this level on, no member can go back to a version that knows only markers.
 constexpr uint32_t kFeatureLevelOfStartRecord = 12;
 
+// Stands for the history in StartRecord::unchecked until the founders' directories are known.
+constexpr uint64_t kHistoryToCome = UINT64_MAX;
+
 void SetKnownUrls(const Urls& urls, StartRecord* record) {
   record->mutable_known_urls()->Assign(urls.begin(), urls.end());
 }
@@ -333,6 +336,15 @@ Status Starter::Bootstrap(std::span<const Peer> peers) {
   const Flags& flags = facts_.flags;
   Membership members;
   std::optional<ClusterHistory> begun;
+  // A start that resumes this one no longer knows what the backup or an operator has said.
+  if (flags.has_backup() && !facts_.directory.is_founder) {
+    const bool is_checked = has_listed_backups_ || facts_.HasChosen(RecoverRequest::BEGIN_EMPTY);
+    if (!is_checked || record_->Get().unchecked() != 0) {
+      RAFTKV_RETURN_IF_ERROR(record_->Update([is_checked](StartRecord* record) {
+        record->set_unchecked(is_checked ? 0 : kHistoryToCome);
+      }));
+    }
+  }
   for (const ClusterMember& member : flags.members) {
     members.voters.insert(member.id);
     members.info[member.id].peer_urls = member.peer_urls;
@@ -348,8 +360,7 @@ Status Starter::Bootstrap(std::span<const Peer> peers) {
                    : std::map<NodeId, uint64_t>{{flags.id, world_->Random()}};
   if (directories.empty()) return {Code::kInternal, "a founder has not named its directory"};
   const ClusterHistory history = begun.value_or(FoundedHistory(flags.cluster, directories));
-  if (flags.has_backup() && !has_listed_backups_ &&
-      !facts_.HasChosen(RecoverRequest::BEGIN_EMPTY)) {
+  if (record_->Get().unchecked() != 0) {
     RAFTKV_RETURN_IF_ERROR(
         record_->Update([&](StartRecord* record) { record->set_unchecked(history.id.value()); }));
   }

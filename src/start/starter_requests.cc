@@ -4,6 +4,7 @@
 #include "common/events/events.h"
 #include "start/assess.h"
 #include "start/decide_restore.h"
+#include "start/decide_rollback.h"
 #include "start/rules.h"
 #include "start/starter.h"
 
@@ -46,7 +47,8 @@ std::optional<RecoverResponse> Starter::Handle(const RecoverRequest& request) {
   if (!directory.opens() || (kind != RecoverRequest::GO_ON_ALONE && !is_about_backup))
     return ResponseOf(ErrOutdated("the data of " + name + " has changed"));
   const Status stored = record_->Update([&](StartRecord* record) {
-    *(is_about_backup ? record->mutable_about_backup() : record->mutable_go_on_alone()) = request;
+    if (is_about_backup) return NoteChoice(request, directory.standing.history.id, record);
+    *record->mutable_go_on_alone() = request;
   });
   if (!stored.ok()) return ResponseOf(stored);
   if (is_about_backup) return ResponseOf(std::string());

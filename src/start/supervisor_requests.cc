@@ -5,6 +5,7 @@
 #include "common/events/events.h"
 #include "common/text.h"
 #include "start/assess.h"
+#include "start/decide_rollback.h"
 #include "start/rules.h"
 #include "start/supervisor.h"
 
@@ -53,7 +54,7 @@ StatusOr<std::string> Supervisor::Handle(const MemberView& view, const RecoverRe
       const bool gives_way = request.kind() == RecoverRequest::RESTORE && own.is_damaged &&
                              !request.peer_urls().empty();
       RAFTKV_RETURN_IF_ERROR(record_.Update([&](StartRecord* record) {
-        *record->mutable_about_backup() = request;
+        NoteChoice(request, own.history.id, record);
         if (gives_way && !record->has_damage()) record->set_damage("its data is damaged");
       }));
       if (gives_way) *restart = "an operator has chosen the backup in place of this member's data";

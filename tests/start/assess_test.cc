@@ -200,6 +200,19 @@ TEST_F(AssessTest, TwoSurvivorsThatHaveEachGoneOnAloneAreRivals) {
   EXPECT_EQ(ReviseDoubts({}, own, {}, PeersOf(1)).wait(), Wait::kSplit);
 }
 
+TEST_F(AssessTest, ASurvivorOfOldDataStopsWhileARestoredClusterListsIt) {
+  Standing own = Runs(1, 20);
+  Standing& other = Runs(2, 5);
+  const HistoryBranch source{own.history.id, own.history.cluster, own.last};
+  own.leader = own.member;
+  own.membership.voters = {own.member};
+  own.history = {.id = HistoryId(100), .cluster = ClusterId(100), .ancestors = {source}};
+  own.history.ancestors.front().is_recovery = true;
+  EXPECT_EQ(ReviseDoubts({}, own, {}, PeersOf(1)).wait(), Wait::kNone) << "n2 was left out";
+  other.history = {.id = HistoryId(200), .cluster = source.cluster, .ancestors = {source}};
+  EXPECT_EQ(ReviseDoubts({}, own, {}, PeersOf(1)).wait(), Wait::kSplit);
+}
+
 TEST_F(AssessTest, AMemberThatHasJustJoinedIsNoIntactCopy) {
   members_.voters = {NodeId(1)};
   Leads(1, &Runs(1, 20));

@@ -99,6 +99,8 @@ TEST_F(NewerBackupTest, AMemberThatIsBehindWaitsUnlessItsClusterWorksOrAnOperato
   EXPECT_EQ(CompareWithBackup(facts).state, Rollback::kRejected);
   facts.record.mutable_about_backup()->set_kind(RecoverRequest::KEEP_DATA);
   EXPECT_EQ(CompareWithBackup(facts).action, kBeginHistory);
+  NoteChoice(facts.record.about_backup(), HistoryId(99), &facts.record);
+  EXPECT_EQ(CompareWithBackup(facts).action, kHold) << "that choice was for other data";
 
   facts.record.Clear();
   facts.is_checked = true;
