@@ -54,12 +54,14 @@ bool IsRival(const Standing& own, const Peer& peer, std::span<const Peer> peers,
          SharedTo(other, own) < std::min(other.last_write.index, other.outline.commit);
 }
 
-// Returns whether an operator has removed the rival, or has had it give up its history.
+// Returns whether an operator has removed the rival, or has had it give up its history, also by a recovery.
 bool IsGivenUp(const Standing& own, const StartRecord::Rival& rival) {
   const NodeId listed = ListedAt(own.membership, rival.peer_url());
   if (listed.value() == rival.listed_as()) return false;
+  const ClusterHistory history{HistoryId(rival.history())};
   return (listed.none() && !rival.is_gone()) || rival.history() == 0 ||
-         listed == IdThatGivesUp({HistoryId(rival.history())}, listed.value());
+         listed == IdThatGivesUp(history, listed.value()) ||
+         listed == IdOfLeftOut(history, listed.value());
 }
 
 // A member that has gone on alone from an old copy may find its address in a cluster that was restored from

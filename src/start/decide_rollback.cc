@@ -45,7 +45,10 @@ std::optional<backup::NewerBackup> FindSecondRestore(const Comparison& facts) {
   const std::set<std::string> owned = backup::OwnedBy(log.site, facts.series);
   backup::NewerBackup newer{.has_successor = true, .has_all_writes = false};
   for (const backup::Series& series : facts.series) {
-    if (!owned.contains(series.name) || std::ranges::contains(restore.series_before(), series.name))
+    // One without a mark may be this cluster's own.
+    if (!series.has_label || !owned.contains(series.name) ||
+        std::ranges::contains(restore.series_before(), series.name) ||
+        std::ranges::contains(log.history.ancestors, series.id(), &HistoryBranch::id))
       continue;
     newer.series.push_back(series);
     newer.revision = std::max(newer.revision, StandingOf(series).revision);
@@ -106,10 +109,7 @@ ComparisonResult CompareWithBackup(const Comparison& facts) {
     return {facts.is_checked || !IsBackupMissing(facts) ? kPass : kPassForNow};
   if (facts.is_checked && !facts.leads) return {newer->has_forked ? kReportFork : kFollow, *newer};
   const RecoverRequest::Kind chosen = facts.record.about_backup().kind();
-  const std::string& meant = facts.record.about_backup().history();
-  if (chosen == RecoverRequest::KEEP_DATA &&
-      (meant.empty() || meant == HistoryIdText(facts.log.history.id)))
-    return {kBeginHistory, *newer, Rollback::kAccepted};
+  if (chosen == RecoverRequest::KEEP_DATA) return {kBeginHistory, *newer, Rollback::kAccepted};
   // A clone does not own the series of its original, and goes on as a history of its own.
   if (!newer->is_owned || facts.is_checked) return {kBeginHistory, *newer};
   if (chosen == RecoverRequest::RESTORE) return {kHold, *newer, Rollback::kRejected};
@@ -120,6 +120,12 @@ void NoteChoice(RecoverRequest choice, HistoryId history, StartRecord* record) {
   if (choice.kind() == RecoverRequest::KEEP_DATA && !history.none())
     choice.set_history(HistoryIdText(history));
   *record->mutable_about_backup() = std::move(choice);
+}
+
+bool HasOutdatedChoice(const StartRecord& record, HistoryId history) {
+  const RecoverRequest& choice = record.about_backup();
+  return choice.kind() == RecoverRequest::KEEP_DATA && !choice.history().empty() &&
+         choice.history() != HistoryIdText(history);
 }
 
 Membership WithLaterMembers(Membership members, const backup::Label& newer) {

@@ -41,6 +41,7 @@ ComparisonResult CompareWithBackup(const Comparison& facts);
 // Notes an operator's KEEP_DATA or RESTORE. The first counts only for this history, because a crash or a
 // copy of the directory may keep it beyond the new history that it leads to.
 void NoteChoice(RecoverRequest choice, HistoryId history, StartRecord* record);
+bool HasOutdatedChoice(const StartRecord& record, HistoryId history);
 
 // Adds the members that have joined since the copy was made, because they may have all the data.
 Membership WithLaterMembers(Membership members, const backup::Label& newer);

@@ -185,6 +185,10 @@ NodeId IdThatGivesUp(const ClusterHistory& history, uint64_t random) {
   return NodeId(high_half | (digest & kLowHalf));
 }
 
+NodeId IdOfLeftOut(const ClusterHistory& history, uint64_t random) {
+  return NodeId(IdThatGivesUp(history, random).value() ^ 1);
+}
+
 bool IsGivenUpBy(const Peer& cluster, const Standing& own) {
   const ClusterMember* const member = FindMember(cluster, own.peer_urls);
   return member != nullptr && member->learner && member->name.empty() &&

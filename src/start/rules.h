@@ -54,7 +54,10 @@ Standing StandingOf(const backup::Series& series);
 // `raftkvctl member heal` gives up the history that the node is seen to hold. The new member's id
 // says so, because the id is replicated with the change, and is used only once.
 NodeId IdThatGivesUp(const ClusterHistory& history, uint64_t random);
-// Returns whether `cluster` waits for this node under such an id.
+// As that, but chosen by a member that a recovery has left out. It is no operator's word, so the member
+// still keeps writes that it makes later.
+NodeId IdOfLeftOut(const ClusterHistory& history, uint64_t random);
+// Returns whether `cluster` waits for this node under an operator's id.
 bool IsGivenUpBy(const Peer& cluster, const Standing& own);
 
 // Returns whether this member has never served, and `cluster` works with another backup of the same

@@ -12,6 +12,7 @@
 #include "datadir/force_new_cluster.h"
 #include "datadir/member_roles.h"
 #include "start/decide_restore.h"
+#include "start/decide_rollback.h"
 #include "start/inspect.h"
 #include "start/rules.h"
 
@@ -195,6 +196,11 @@ Status Starter::ClaimAndInspect() {
   Inspection inspection = Inspect(flags, record_->Get(), engine_, stop_);
   facts_.directory = std::move(inspection.facts);
   data_ = std::move(inspection.data);
+  if (data_ && HasOutdatedChoice(facts_.directory.record, facts_.directory.standing.history.id)) {
+    RAFTKV_RETURN_IF_ERROR(
+        record_->Update([](StartRecord* record) { record->clear_about_backup(); }));
+    facts_.directory.record.clear_about_backup();
+  }
   if (facts_.directory.contents == Contents::kEmpty && flags.state == InitialState::kExisting) {
     LogInfo("joining a cluster: asking its members who this node is");
   }
@@ -409,7 +415,7 @@ bool Starter::Heal(const Peer& cluster) {
   // The id tells the cluster that a recovery has given this data up, and that it was not just lost.
   if (fresh_id_.none()) {
     fresh_id_ = was_left_out && directory.has_data()
-                    ? IdThatGivesUp(directory.standing.history, world_->Random())
+                    ? IdOfLeftOut(directory.standing.history, world_->Random())
                     : NodeId(world_->Random());
   }
   const NodeId running_as = directory.opens() ? directory.standing.member : NodeId();

@@ -160,7 +160,7 @@ Status Starter::Restore() {
   const std::string folder = RestoreFolder(flags);
   const HistoryId history = facts_.directory.prepared.value_or(PreparedRestore()).moment.history;
   const bool is_chosen = facts_.choice && (facts_.choice->serial() != 0 || !flags.restore.if_empty);
-  if (!facts_.backups) ListBackups();
+  ListBackups();
   RAFTKV_RETURN_IF_ERROR(record_->Update([&](StartRecord* record) {
     record->clear_restore();
     if (facts_.backups && facts_.backups->ok()) {

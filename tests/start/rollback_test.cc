@@ -99,8 +99,9 @@ TEST_F(NewerBackupTest, AMemberThatIsBehindWaitsUnlessItsClusterWorksOrAnOperato
   EXPECT_EQ(CompareWithBackup(facts).state, Rollback::kRejected);
   facts.record.mutable_about_backup()->set_kind(RecoverRequest::KEEP_DATA);
   EXPECT_EQ(CompareWithBackup(facts).action, kBeginHistory);
-  NoteChoice(facts.record.about_backup(), HistoryId(99), &facts.record);
-  EXPECT_EQ(CompareWithBackup(facts).action, kHold) << "that choice was for other data";
+  NoteChoice(facts.record.about_backup(), log_.history.id, &facts.record);
+  EXPECT_FALSE(HasOutdatedChoice(facts.record, log_.history.id));
+  EXPECT_TRUE(HasOutdatedChoice(facts.record, HistoryId(99)));
 
   facts.record.Clear();
   facts.is_checked = true;
@@ -122,6 +123,8 @@ TEST_F(NewerBackupTest, ARestoreWithoutABackupOfItsOwnNoticesASecondOne) {
   Comparison facts{log_, {SeriesOf("source", {HistoryId(5), ClusterId(7)}, 9)}};
   facts.record.mutable_restore()->set_history(log_.history.id.value());
   facts.record.mutable_restore()->add_series_before("source");
+  EXPECT_EQ(CompareWithBackup(facts).action, kPass);
+  facts.series.push_back({.name = "without a mark"});
   EXPECT_EQ(CompareWithBackup(facts).action, kPass);
   facts.series.push_back(SeriesOf("second", {HistoryId(6), ClusterId(7)}, 3));
   EXPECT_EQ(CompareWithBackup(facts).action, kHold);
