@@ -62,7 +62,7 @@ TEST(SimClusterTest, FixedSeeds) {
 }
 
 TEST(SimClusterTest, PresetsAndFaultsCombineInOneRun) {
-  const RunSummary run = ExpectPass(1, 1,
+  const RunSummary run = ExpectPass(1, 2,
                                     {.with = {Fault::kLostTail, Fault::kMembership},
                                      .is_bad_day = true,
                                      .has_sick_members = true,
