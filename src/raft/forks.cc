@@ -27,8 +27,9 @@ Message Core::MakeMessage(Term in_term, NodeId to, MessageBody body) const {
 
 // Returns false if the message must be ignored.
 bool Core::CheckLineage(const Message& message) {
-  // An old copy that starts under an earlier clock has a lower number than a former start, so the leader
-  // would ignore it. The remainder keeps two such starts from taking the same number.
+  // The leader ignores responses whose run number is lower than the last that it has seen. An old copy of
+  // a member has such a number if its clock is behind, so it takes a higher one. The added remainder makes
+  // it unlikely that two starts take the same number.
   constexpr uint64_t kRunsApart = 1'000'000;
   if (const auto* beat = std::get_if<Heartbeat>(&message.body);
       beat != nullptr && beat->heard_run > options_.run)

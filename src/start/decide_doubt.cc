@@ -54,7 +54,7 @@ bool IsRival(const Standing& own, const Peer& peer, std::span<const Peer> peers,
          SharedTo(other, own) < std::min(other.last_write.index, other.outline.commit);
 }
 
-// Returns whether an operator has removed the rival, or has had it give up its history, also by a recovery.
+// Returns whether an operator has given up the rival's data, by a removal, a healing or a recovery.
 bool IsGivenUp(const Standing& own, const StartRecord::Rival& rival) {
   const NodeId listed = ListedAt(own.membership, rival.peer_url());
   if (listed.value() == rival.listed_as()) return false;

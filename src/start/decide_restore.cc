@@ -181,8 +181,8 @@ Urls UrlsToRestore(const Facts& facts) {
       members.contains(facts.flags.peer_urls.front()) && std::ranges::all_of(listed, was_member);
   if (!is_out_of_date) return listed;
   Urls wanted(members.begin(), members.end());
-  // The backup shows those that a recovery has left out as removed too, but they may have gone on. If that
-  // was long ago, their own series shows it.
+  // The backup lists members that a recovery has left out as removed, but they may have newer writes. So a
+  // restore waits for them too. After a week, any such writes should be in their own series.
   const auto is_recent_recovery = [&backups](const HistoryBranch& each) {
     return each.is_recovery && !each.is_rollback &&
            backups.front().LastTimeMs() - each.time_ms < kLeftOutPatienceMs;

@@ -45,7 +45,7 @@ std::optional<backup::NewerBackup> FindSecondRestore(const Comparison& facts) {
   const std::set<std::string> owned = backup::OwnedBy(log.site, facts.series);
   backup::NewerBackup newer{.has_successor = true, .has_all_writes = false};
   for (const backup::Series& series : facts.series) {
-    // One without a mark may be this cluster's own.
+    // A series that has no mark yet may be this cluster's own.
     if (!series.has_label || !owned.contains(series.name) ||
         std::ranges::contains(restore.series_before(), series.name) ||
         std::ranges::contains(log.history.ancestors, series.id(), &HistoryBranch::id))

@@ -38,9 +38,10 @@ struct ComparisonResult {
 
 ComparisonResult CompareWithBackup(const Comparison& facts);
 
-// Notes an operator's KEEP_DATA or RESTORE. The first counts only for this history, because a crash or a
-// copy of the directory may keep it beyond the new history that it leads to.
+// Stores an operator's KEEP_DATA or RESTORE. KEEP_DATA is tied to `history`, because a crash or a copy of
+// the directory may leave it in the record after it was carried out.
 void NoteChoice(RecoverRequest choice, HistoryId history, StartRecord* record);
+// Returns whether the record holds a KEEP_DATA that was meant for another history.
 bool HasOutdatedChoice(const StartRecord& record, HistoryId history);
 
 // Adds the members that have joined since the copy was made, because they may have all the data.

@@ -37,7 +37,7 @@ Admission AdmitCaller(const Standing& own, const Standing& caller);
 // Returns the recovery by which `other` has left this member's history.
 std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Standing& other);
 
-// Returns the recovery by which `other` has left a history that this member has left by another recovery.
+// If both nodes were recovered separately from one history, returns the recovery that `other` made.
 std::optional<HistoryBranch> FindRecoveryBeside(const Standing& own, const Standing& other);
 
 // Returns whether this member's cluster has writes that `recovery` lacks, and was still working when
@@ -54,8 +54,8 @@ Standing StandingOf(const backup::Series& series);
 // `raftkvctl member heal` gives up the history that the node is seen to hold. The new member's id
 // says so, because the id is replicated with the change, and is used only once.
 NodeId IdThatGivesUp(const ClusterHistory& history, uint64_t random);
-// As that, but chosen by a member that a recovery has left out. It is no operator's word, so the member
-// still keeps writes that it makes later.
+// Returns the id under which a member rejoins after a recovery has left it out. It also names the old
+// history. Unlike an operator's id, it does not allow the member to give up writes made after the recovery.
 NodeId IdOfLeftOut(const ClusterHistory& history, uint64_t random);
 // Returns whether `cluster` waits for this node under an operator's id.
 bool IsGivenUpBy(const Peer& cluster, const Standing& own);

@@ -342,7 +342,7 @@ Status Starter::Bootstrap(std::span<const Peer> peers) {
   const Flags& flags = facts_.flags;
   Membership members;
   std::optional<ClusterHistory> begun;
-  // A start that resumes this one no longer knows what the backup or an operator has said.
+  // Record this before the founders agree. After a crash, the next start does not list the backup again.
   if (flags.has_backup() && !facts_.directory.is_founder) {
     const bool is_checked = has_listed_backups_ || facts_.HasChosen(RecoverRequest::BEGIN_EMPTY);
     if (!is_checked || record_->Get().unchecked() != 0) {
