@@ -187,15 +187,18 @@ StatusOr<LostBackup> FindLostBackup(Place* place, const LostCluster& lost) {
                                                        : ChosenByFlag(all, lost.history));
   const Series* const newest = chosen.empty() ? nullptr : NewestOf(chosen);
   RAFTKV_RETURN_IF_ERROR(CheckNothingIsHidden(every, chosen, newest, lost));
+  LostBackup found;
+  for (const Series& series : every) found.listed.insert(series.name);
   if (newest == nullptr) {
-    if (lost.to.is_newest()) return LostBackup();
+    if (lost.to.is_newest()) return found;
     return ErrInDoubt("--restore-to is set, but " + place->name() +
                       " has no backup of this cluster");
   }
   // Files of changes may be newer than what the outline says.
   RAFTKV_ASSIGN_OR_RETURN(const Series whole, ReadSeries(place, newest->name));
-  LostBackup found{
-      {}, newest->id(), newest->label.MemberUrls(), std::to_string(whole.end().value())};
+  found.history = newest->id();
+  found.peer_urls = newest->label.MemberUrls();
+  found.version = std::to_string(whole.end().value());
   for (const Series* series : chosen) found.series.insert(series->name);
   for (const Series* series : WithRelatives(every, chosen)) {
     if (!found.series.contains(series->name) && !RanHere(*series, lost)) continue;

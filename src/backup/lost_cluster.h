@@ -36,6 +36,8 @@ struct LostBackup {
   std::string version;     // changes whenever a cluster writes to these series or their relatives
   int64_t written_ms = 0;  // when that last happened, by the writer's clock
   int64_t pause_ms = 0;    // how much longer than its lag the writer may be silent while idle
+
+  std::set<std::string> listed = {};  // all series in the place, of any cluster
 };
 
 // Changes nothing in the place.

@@ -262,7 +262,10 @@ void Shipper::UpdateKnown() {
            !label.diverged_from.contains(known.first);
   });
   for (const Series& other : *others_) {
-    if (other.name == series() || (other.has_label && !AreRelated(own, other))) continue;
+    // This cluster has also replaced an unrelated one that ran at its addresses.
+    const bool has_run_here = !other.label.owner.empty() && !HaveOtherOwners(own, other);
+    if (other.name == series() || (other.has_label && !has_run_here && !AreRelated(own, other)))
+      continue;
     // The next leader may have begun that series, and an old copy must not pass over it.
     const bool may_be_own_log =
         other.id() == own.id() && !HaveOtherOwners(own, other) &&

@@ -93,7 +93,15 @@ void Core::Tick() {
 }
 
 void Core::Step(Message message) {
-  if (!IsWellFormed(message) || !CheckLineage(message) || !StepTerm(message)) return;
+  if (!IsWellFormed(message)) return;
+  // The leader ignores responses whose run number is lower than the last that it has seen. An old copy of
+  // a member has such a number if its clock is behind, so it takes a higher one. The added remainder makes
+  // it unlikely that two starts take the same number.
+  constexpr uint64_t kRunsApart = 1'000'000;
+  if (const auto* beat = std::get_if<Heartbeat>(&message.body);
+      beat != nullptr && beat->heard_run > options_.run)
+    options_.run = beat->heard_run + 1 + options_.run % kRunsApart;
+  if (!CheckLineage(message) || !StepTerm(message)) return;
   std::visit([&](auto& body) { Handle(message.from, message.term, body); }, message.body);
 }
 

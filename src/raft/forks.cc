@@ -27,13 +27,6 @@ Message Core::MakeMessage(Term in_term, NodeId to, MessageBody body) const {
 
 // Returns false if the message must be ignored.
 bool Core::CheckLineage(const Message& message) {
-  // The leader ignores responses whose run number is lower than the last that it has seen. An old copy of
-  // a member has such a number if its clock is behind, so it takes a higher one. The added remainder makes
-  // it unlikely that two starts take the same number.
-  constexpr uint64_t kRunsApart = 1'000'000;
-  if (const auto* beat = std::get_if<Heartbeat>(&message.body);
-      beat != nullptr && beat->heard_run > options_.run)
-    options_.run = beat->heard_run + 1 + options_.run % kRunsApart;
   if (!UsesLineage() || Mutated(Mutation::kForkUnnoticed)) return true;
   if (std::holds_alternative<InstallSnapshot>(message.body)) {
     // A snapshot says nothing about the entries before it, so a heartbeat must come first.

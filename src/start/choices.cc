@@ -53,9 +53,9 @@ std::span<const backup::Series> BackupsIn(const Survey& survey) {
 const backup::Series* NewerSeries(const Survey& survey, const Standing& data) {
   for (const backup::Series& series : BackupsIn(survey)) {
     const Standing backed_up = StandingOf(series);
-    const bool is_ancestor =
-        std::ranges::contains(data.history.ancestors, series.id(), &HistoryBranch::id);
-    if (!is_ancestor && SharedTo(backed_up, data) < backed_up.last.index) return &series;
+    if (!DescendsFrom(data.history, series.id()) &&
+        SharedTo(backed_up, data) < backed_up.last.index)
+      return &series;
   }
   return nullptr;
 }

@@ -70,9 +70,7 @@ bool IsClaimedBy(const Peer& peer, const Standing& own) {
   if (own.leader.none() || !peer.standing) return false;
   if (FindMember(peer, own.peer_urls) != nullptr) return true;
   const Standing& other = *peer.standing;
-  const auto is_own_ancestor = [&own](HistoryId id) {
-    return std::ranges::contains(own.history.ancestors, id, &HistoryBranch::id);
-  };
+  const auto is_own_ancestor = [&own](HistoryId id) { return DescendsFrom(own.history, id); };
   return ListedAt(own.membership, peer.url).none() && !is_own_ancestor(other.history.id) &&
          !ListedAt(other.membership, own.peer_urls.front()).none() &&
          std::ranges::any_of(other.history.ancestors, is_own_ancestor, &HistoryBranch::id);

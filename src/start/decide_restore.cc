@@ -66,7 +66,7 @@ Decision WaitForAgreement(const Facts& facts, const std::string& own, const Urls
 
 // Founding the cluster again would serve an empty store without logins. Storage that does not respond is no
 // evidence of a backup, unless the flags leave it open whether the cluster is new. The running member then
-// looks again (StartRecord::unchecked).
+// looks again (StartRecord::Origin).
 std::optional<Decision> WaitIfBackedUp(const Facts& facts) {
   if (!facts.flags.has_backup() || facts.HasChosen(RecoverRequest::BEGIN_EMPTY) ||
       Mutated(Mutation::kBackupIgnoredAtStart))

@@ -12,48 +12,35 @@ namespace {
 
 constexpr int64_t kMissingBackupPatienceMs = 3'600'000;
 
-// The members may have begun empty only because their backup did not respond then.
-std::optional<backup::NewerBackup> FindEarlierCluster(const Comparison& facts) {
+// Stands in for the marks of a cluster that has no series yet. A series that it did not see when it began
+// belongs to an earlier cluster, which an outage of the storage hid, or to a later one that has replaced it.
+std::optional<backup::NewerBackup> FindUnseenSeries(const Comparison& facts) {
   const backup::OwnLog& log = facts.log;
-  const HistoryId unchecked(facts.record.unchecked());
-  // A leader begins the cluster's own series only after it has compared.
-  if (unchecked.none() || unchecked != log.history.id ||
-      std::ranges::contains(facts.series, log.history.id, &backup::Series::id))
-    return std::nullopt;
-  std::vector<backup::Series> earlier =
-      backup::FindBackupsOf(facts.series, log.history.cluster,
-                            Urls(log.site.peer_urls.begin(), log.site.peer_urls.end()));
-  std::erase_if(earlier, [](const backup::Series& series) { return !series.HasOrHadCopy(); });
-  if (earlier.empty()) return std::nullopt;
-  const int64_t revision = StandingOf(earlier.front()).revision;
-  return backup::NewerBackup{.series = std::move(earlier),
-                             .revision = revision,
-                             .has_successor = true,
-                             .has_all_writes = log.last_write.none()};
-}
-
-// The volumes may have gone missing again before the restored cluster had begun its backup. A second restore
-// then knows nothing of the first.
-std::optional<backup::NewerBackup> FindSecondRestore(const Comparison& facts) {
-  const backup::OwnLog& log = facts.log;
-  const StartRecord::Restore& restore = facts.record.restore();
-  if (restore.history() != log.history.id.value() || restore.series_before().empty() ||
+  const StartRecord::Origin& origin = facts.record.origin();
+  if (log.history.id.none() || origin.history() != log.history.id.value() ||
       !log.site.series.empty() ||
       std::ranges::contains(facts.series, log.history.id, &backup::Series::id)) {
     return std::nullopt;
   }
+  // A founder would have waited for a backup from any addresses, but a restore has chosen its source.
+  const bool was_founded = log.history.ancestors.empty();
   const std::set<std::string> owned = backup::OwnedBy(log.site, facts.series);
-  backup::NewerBackup newer{.has_successor = true, .has_all_writes = false};
-  for (const backup::Series& series : facts.series) {
-    // A series that has no mark yet may be this cluster's own.
-    if (!series.has_label || !owned.contains(series.name) ||
-        std::ranges::contains(restore.series_before(), series.name) ||
-        std::ranges::contains(log.history.ancestors, series.id(), &HistoryBranch::id))
-      continue;
-    newer.series.push_back(series);
-    newer.revision = std::max(newer.revision, StandingOf(series).revision);
-  }
-  return newer.series.empty() ? std::nullopt : std::optional(newer);
+  std::vector<backup::Series> unseen = facts.series;
+  std::erase_if(unseen, [&](const backup::Series& series) {
+    const bool may_be_own = series.mark_name.number == 0 && !series.latest;
+    return may_be_own || std::ranges::contains(origin.series(), series.name) ||
+           DescendsFrom(log.history, series.id()) || (!was_founded && !owned.contains(series.name));
+  });
+  unseen = backup::FindBackupsOf(unseen, log.history.cluster,
+                                 Urls(log.site.peer_urls.begin(), log.site.peer_urls.end()));
+  if (unseen.empty()) return std::nullopt;
+  int64_t revision = 0;
+  for (const backup::Series& series : unseen)
+    revision = std::max(revision, StandingOf(series).revision);
+  return backup::NewerBackup{.series = std::move(unseen),
+                             .revision = revision,
+                             .has_successor = true,
+                             .has_all_writes = was_founded && log.last_write.none()};
 }
 
 // The backup's disk may be mounted late. The leader then begins a new series, and notes the loss there.
@@ -81,9 +68,7 @@ std::optional<backup::NewerBackup> FindNewer(const Comparison& facts) {
     });
   }
   std::optional<backup::NewerBackup> newer = backup::FindNewerBackup(facts.log, series);
-  if (newer || facts.is_checked) return newer;
-  newer = FindEarlierCluster(facts);
-  return newer ? newer : FindSecondRestore(facts);
+  return newer || facts.is_checked ? newer : FindUnseenSeries(facts);
 }
 
 // Returns kNone for a member that is silent.

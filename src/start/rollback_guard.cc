@@ -141,7 +141,6 @@ Clearance RollbackGuard::Pass(const MemberView& view, bool is_final) {
   // The first mark of the new history must say so already.
   if (was_accepted) acknowledged_ = view.history.id;
   is_checked_ = true;
-  (void)started_.record->Update([](StartRecord* record) { record->clear_unchecked(); });
   passed_in_ = view.leads_in;
   clearance.compared = *series_;
   return clearance;

@@ -84,6 +84,10 @@ Urls UrlsOfOthers(const Membership& members, NodeId self, const Flags& flags) {
   return urls;
 }
 
+bool DescendsFrom(const ClusterHistory& history, HistoryId ancestor) {
+  return BranchOff(history, ancestor) != nullptr;
+}
+
 bool HoldsOtherHistory(const Standing& own, const Standing& other) {
   return raft::HaveForked(own.outline, other.outline) ||
          AreDifferent(own.history, own.member, other.history,
@@ -109,7 +113,7 @@ std::optional<HistoryBranch> FindRecoveryWithout(const Standing& own, const Stan
 }
 
 std::optional<HistoryBranch> FindRecoveryBeside(const Standing& own, const Standing& other) {
-  if (own.history.id == other.history.id || BranchOff(other.history, own.history.id) != nullptr)
+  if (own.history.id == other.history.id || DescendsFrom(other.history, own.history.id))
     return std::nullopt;
   bool was_recovered = false;
   for (const HistoryBranch& branch : own.history.ancestors) {

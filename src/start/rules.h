@@ -27,6 +27,7 @@ bool ShareUrl(const Urls& a, const Urls& b);
 // Returns the present member with this peer URL, or none.
 NodeId ListedAt(const Membership& members, const std::string& url);
 
+bool DescendsFrom(const ClusterHistory& history, HistoryId ancestor);
 bool HoldsOtherHistory(const Standing& own, const Standing& other);
 bool IsSameMember(const Standing& own, const Standing& other);
 

@@ -30,9 +30,6 @@ constexpr int64_t kFullListingMs = 15'000;
 // From this level on, no member can go back to a version that knows only markers.
 constexpr uint32_t kFeatureLevelOfStartRecord = 12;
 
-// Stands for the history in StartRecord::unchecked until the founders' directories are known.
-constexpr uint64_t kHistoryToCome = UINT64_MAX;
-
 void SetKnownUrls(const Urls& urls, StartRecord* record) {
   record->mutable_known_urls()->Assign(urls.begin(), urls.end());
 }
@@ -197,8 +194,8 @@ Status Starter::ClaimAndInspect() {
   facts_.directory = std::move(inspection.facts);
   data_ = std::move(inspection.data);
   if (data_ && HasOutdatedChoice(facts_.directory.record, facts_.directory.standing.history.id)) {
-    RAFTKV_RETURN_IF_ERROR(
-        record_->Update([](StartRecord* record) { record->clear_about_backup(); }));
+    // A node on a full disk must still start. The next start then finds the choice outdated again.
+    (void)record_->Update([](StartRecord* record) { record->clear_about_backup(); });
     facts_.directory.record.clear_about_backup();
   }
   if (facts_.directory.contents == Contents::kEmpty && flags.state == InitialState::kExisting) {
@@ -273,7 +270,10 @@ void Starter::ListBackups() {
                          facts_.restore_flags().if_empty || facts_.directory.has_data();
   auto listed = world_->ListBackups(is_needed ? kFullListingMs : kQuickListingMs,
                                     /*may_create=*/!facts_.restore_flags().if_empty);
-  has_listed_backups_ = has_listed_backups_ || listed.ok();
+  if (listed.ok()) {
+    if (!listed_series_) listed_series_.emplace();
+    for (const backup::Series& series : *listed) listed_series_->insert(series.name);
+  }
   // A backup that was seen does not vanish when its storage fails or is unmounted.
   const bool shows_backup = listed.ok() && !BackupsOfCluster(facts_.flags, *listed).empty();
   if (shows_backup || BackupsOfCluster(facts_).empty()) facts_.backups = std::move(listed);
@@ -338,18 +338,26 @@ Status Starter::CreateDatabase(const ClusterHistory& history, NodeId member,
   return Status::Ok();
 }
 
+void Starter::NoteOrigin(HistoryId history, StartRecord* record) const {
+  StartRecord::Origin* const origin = record->mutable_origin();
+  origin->set_history(history.value());
+  origin->clear_series();
+  if (listed_series_) origin->mutable_series()->Add(listed_series_->begin(), listed_series_->end());
+}
+
 Status Starter::Bootstrap(std::span<const Peer> peers) {
   const Flags& flags = facts_.flags;
   Membership members;
   std::optional<ClusterHistory> begun;
   // Record this before the founders agree. After a crash, the next start does not list the backup again.
-  if (flags.has_backup() && !facts_.directory.is_founder) {
-    const bool is_checked = has_listed_backups_ || facts_.HasChosen(RecoverRequest::BEGIN_EMPTY);
-    if (!is_checked || record_->Get().unchecked() != 0) {
-      RAFTKV_RETURN_IF_ERROR(record_->Update([is_checked](StartRecord* record) {
-        record->set_unchecked(is_checked ? 0 : kHistoryToCome);
-      }));
-    }
+  if (!facts_.directory.is_founder && (flags.has_backup() || record_->Get().has_origin())) {
+    // An operator who begins empty while the storage does not respond gives up whatever it has.
+    const bool may_compare =
+        flags.has_backup() && (listed_series_ || !facts_.HasChosen(RecoverRequest::BEGIN_EMPTY));
+    RAFTKV_RETURN_IF_ERROR(record_->Update([&](StartRecord* record) {
+      record->clear_origin();
+      if (may_compare) NoteOrigin(HistoryId(), record);
+    }));
   }
   for (const ClusterMember& member : flags.members) {
     members.voters.insert(member.id);
@@ -366,9 +374,9 @@ Status Starter::Bootstrap(std::span<const Peer> peers) {
                    : std::map<NodeId, uint64_t>{{flags.id, world_->Random()}};
   if (directories.empty()) return {Code::kInternal, "a founder has not named its directory"};
   const ClusterHistory history = begun.value_or(FoundedHistory(flags.cluster, directories));
-  if (record_->Get().unchecked() != 0) {
-    RAFTKV_RETURN_IF_ERROR(
-        record_->Update([&](StartRecord* record) { record->set_unchecked(history.id.value()); }));
+  if (record_->Get().has_origin()) {
+    RAFTKV_RETURN_IF_ERROR(record_->Update(
+        [&](StartRecord* record) { record->mutable_origin()->set_history(history.id.value()); }));
   }
   return CreateDatabase(history, flags.id, members);
 }
@@ -533,7 +541,7 @@ StatusOr<std::unique_ptr<Started>> Starter::Open() {
   }
   auto started = std::make_unique<Started>(
       Started{flags, own, note, facts_.directory.known_urls, *std::move(data_), record_, desk_,
-              std::move(doubts), facts_.backups && !has_listed_backups_});
+              std::move(doubts), facts_.backups && !listed_series_});
   desk_->Share(std::nullopt);
   CloseDirectory();
   return started;

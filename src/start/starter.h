@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 
@@ -83,6 +84,7 @@ class Starter {
   Status AskPeers();
   void ListBackups();
   Status AskOwnAddress();
+  void NoteOrigin(HistoryId history, StartRecord* record) const;
   Status Bootstrap(std::span<const Peer> peers);
   Status Join(const Peer& cluster);
   bool Heal(const Peer& cluster);
@@ -127,7 +129,7 @@ class Starter {
   Waiting waiting_;
   std::vector<ClusterMember> given_members_;  // set once others are assumed
   bool is_listening_ = false;
-  bool has_listed_backups_ = false;
+  std::optional<std::set<std::string>> listed_series_;  // none until the storage has responded
   uint64_t backup_bytes_read_ = 0;
   int64_t next_progress_ms_ = 0;
   bool is_claimed_ = false;

@@ -80,7 +80,8 @@ void Starter::FindBackup() {
   next_look_ms_ = RetryTime(began_ms);
   facts_.peers.reset();
   if (!found.ok()) return;
-  has_listed_backups_ = true;
+  if (!listed_series_) listed_series_.emplace();
+  listed_series_->insert_range(found->listed);
   if (found->version != backup_version_) {
     seen.has_changed = !backup_version_.empty();
     backup_version_ = found->version;
@@ -133,6 +134,8 @@ Status Starter::BuildRestore(const backup::LostBackup& found) {
       const backup::RestoredMoment moment,
       backup::RestoreLostBackup(place, found, facts_.restore_flags().to, rebuild,
                                 NewMemberOptions(facts_, rebuild.engine)));
+  RAFTKV_RETURN_IF_ERROR(
+      record_->Update([&](StartRecord* record) { NoteOrigin(moment.history, record); }));
   const uint64_t inputs = InputsOfRestore(facts_, found);
   RAFTKV_RETURN_IF_ERROR(
       datadir::WriteSmallFile(folder, kPreparedMarker,
@@ -160,13 +163,7 @@ Status Starter::Restore() {
   const std::string folder = RestoreFolder(flags);
   const HistoryId history = facts_.directory.prepared.value_or(PreparedRestore()).moment.history;
   const bool is_chosen = facts_.choice && (facts_.choice->serial() != 0 || !flags.restore.if_empty);
-  ListBackups();
   RAFTKV_RETURN_IF_ERROR(record_->Update([&](StartRecord* record) {
-    record->clear_restore();
-    if (facts_.backups && facts_.backups->ok()) {
-      for (const backup::Series& series : **facts_.backups)
-        record->mutable_restore()->add_series_before(series.name);
-    }
     record->mutable_restore()->set_history(history.value());
     record->mutable_restore()->set_time_ms(world_->WallMs());
     record->mutable_restore()->set_has_replaced_data(facts_.directory.is_catching_up());

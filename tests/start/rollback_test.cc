@@ -118,16 +118,30 @@ TEST_F(NewerBackupTest, AMissingBackupIsLookedForDuringAnHour) {
   EXPECT_EQ(CompareWithBackup(facts).action, ComparisonResult::Action::kPass);
 }
 
-TEST_F(NewerBackupTest, ARestoreWithoutABackupOfItsOwnNoticesASecondOne) {
+TEST_F(NewerBackupTest, AClusterWithoutASeriesWaitsForOneThatItDidNotSeeWhenItBegan) {
   using enum ComparisonResult::Action;
-  Comparison facts{log_, {SeriesOf("source", {HistoryId(5), ClusterId(7)}, 9)}};
-  facts.record.mutable_restore()->set_history(log_.history.id.value());
-  facts.record.mutable_restore()->add_series_before("source");
+  const auto finished = [this](const std::string& name, uint64_t history) {
+    backup::Series series = SeriesOf(name, {HistoryId(history), ClusterId(7)}, 9);
+    series.cluster = ClusterId(7);
+    return series;
+  };
+  Comparison facts{log_, {finished("seen", 5)}};
+  facts.record.mutable_origin()->set_history(log_.history.id.value());
+  facts.record.mutable_origin()->add_series("seen");
   EXPECT_EQ(CompareWithBackup(facts).action, kPass);
-  facts.series.push_back({.name = "without a mark"});
+
+  facts.series.push_back({.name = "without a mark", .cluster = ClusterId(7)});
   EXPECT_EQ(CompareWithBackup(facts).action, kPass);
-  facts.series.push_back(SeriesOf("second", {HistoryId(6), ClusterId(7)}, 3));
+
+  Comparison locked = facts;
+  locked.series.push_back(
+      {.name = "other key", .cluster = ClusterId(7), .mark_name = {Index(4), 1}});
+  EXPECT_EQ(CompareWithBackup(locked).action, kHold);
+
+  facts.series.push_back(finished("later", 6));
   EXPECT_EQ(CompareWithBackup(facts).action, kHold);
+  facts.series.push_back(own_);
+  EXPECT_EQ(CompareWithBackup(facts).action, kPass);
 }
 
 TEST_F(NewerBackupTest, ChangesAfterTheLastMarkCount) {

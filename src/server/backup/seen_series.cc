@@ -38,8 +38,10 @@ void SeenSeries::Add(HistoryId history, const std::string& series) {
   names.insert(series);
   text_ = Heading(history);
   for (const std::string& name : names) text_ += name + "\n";
-  const Status written =
-      record_->Update([this](datadir::StartRecord* record) { record->set_seen_series(text_); });
+  const Status written = record_->Update([this](datadir::StartRecord* record) {
+    record->set_seen_series(text_);
+    record->clear_origin();
+  });
   if (!written.ok()) LogWarning("can't note where the backup is: {}", written.message());
 }
 

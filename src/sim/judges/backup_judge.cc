@@ -120,11 +120,6 @@ Index BackupJudge::Series::Reach() const {
   return reach;
 }
 
-bool BackupJudge::HasSeriesOf(const Cluster* cluster) const {
-  return std::ranges::any_of(
-      series_, [cluster](const auto& each) { return each.second.cluster == cluster; });
-}
-
 bool BackupJudge::CanRestore(uint64_t write) const {
   return write == 0 || std::ranges::any_of(series_, [write](const auto& each) {
            const auto& writes = each.second.cluster->checker.writes();

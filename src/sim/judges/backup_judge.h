@@ -26,7 +26,6 @@ class BackupJudge {
   // Returns the last write that has become restorable at a site, or 0.
   uint64_t LastShipped(int site) { return last_shipped_[site]; }
   bool HasEverySeriesHadCopy() const;
-  bool HasSeriesOf(const Cluster* cluster) const;
   bool CanRestore(uint64_t write) const;
   // Returns whether the backup still lacks a write of the cluster.
   bool IsBehind(const Cluster& cluster) const;

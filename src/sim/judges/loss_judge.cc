@@ -43,14 +43,11 @@ bool LossJudge::HasLongReached(const Host& host, const Host& other) const {
 void LossJudge::OnStarted(const Host& host) {
   std::set<uint64_t>& backed_up = backed_up_at_start_[&host] = {};
   for (const auto& [id, write] : owed_) {
-    // Nothing in the backup says whether a history that it has never seen came before an unrelated one.
-    const bool can_compare =
-        write.cluster->root == host.cluster()->root || world_->backups->HasSeriesOf(host.cluster());
     // A working cluster outlives a mistaken recovery.
     const bool has_run_beside = WasRecoveredBeside(write.cluster, host.cluster()) &&
                                 served_at_[host.cluster()] > write.cluster->begun_at;
-    if (write.site == host.site() && world_->backups->CanRestore(id) && can_compare &&
-        !has_run_beside && !WasRecoveredBeside(host.cluster(), write.cluster)) {
+    if (write.site == host.site() && world_->backups->CanRestore(id) && !has_run_beside &&
+        !WasRecoveredBeside(host.cluster(), write.cluster)) {
       backed_up.insert(id);
     }
   }

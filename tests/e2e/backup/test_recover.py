@@ -107,6 +107,27 @@ def test_an_operator_may_begin_empty_or_restore_an_earlier_revision(make):
     assert values(node.start().wait_ready()) == {}
 
 
+@pytest.mark.insecure("an empty cluster has no users")
+@pytest.mark.parametrize("choice", ["restore", "keep-old"])
+def test_a_volume_that_returns_after_its_cluster_has_begun_empty_waits(make, choice):
+    cluster = make(1).start()
+    [node] = cluster.nodes
+    write(cluster, b"old", count=1)
+    take_copies(node)
+    lose_volumes(cluster)
+    recover(node.start(), "--choose", "begin-empty")
+    write(cluster, b"new", count=1)
+    cluster.kill()
+    put_copies_back(node)
+    node.start()
+    says_everywhere(node, "older than its backup", in_doctor="data is older than the backup")
+    assert not choices(node, "restore", "keep-old")["restore"]["default"]
+    recover(node, "--choose", choice)
+    wait_serves([node], b"new" if choice == "restore" else b"old")
+    node.stop()
+    wait_serves([node.start()], b"new" if choice == "restore" else b"old")
+
+
 @pytest.mark.parametrize("choice", ["restore", "keep-old"])
 def test_members_that_are_older_than_their_backup_serve_nothing(make, choice):
     cluster = make(3).start()
