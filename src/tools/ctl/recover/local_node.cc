@@ -25,7 +25,7 @@ namespace raftkv::tools::ctl {
 namespace {
 
 constexpr char kPackagedDirectory[] = "/var/lib/raftkv/data";
-// A node opens its client port only after it has waited for a few seconds.
+// A node may have just been started, and opens its client port only after it has waited for a few seconds.
 constexpr std::chrono::seconds kListenPatience(5);
 
 struct LocalNode {
@@ -137,7 +137,7 @@ StatusOr<std::string> FindLocalNode(const std::vector<std::string>& endpoints, b
       }
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
-  } while (!nodes.empty() && !wanted.empty() && std::chrono::steady_clock::now() < deadline);
+  } while (!wanted.empty() && std::chrono::steady_clock::now() < deadline);
   if (!are_chosen && nodes.empty() && OwnDirectory(kPackagedDirectory).ok())
     return std::string(kPackagedDirectory);
   std::vector<std::string> directories;
