@@ -148,7 +148,8 @@ RollbackDecision DecideRollback(const Standing& own, const Membership& members,
   const bool is_proved = !members.voters.empty() && raft::HasQuorum(members, [&states](NodeId id) {
     return states.at(id) != kNone && states.at(id) != kEmpty;
   });
-  if (!is_proved && (!newer.has_successor || !own.leader.none())) return {Step::kLag};
+  const bool follows = !own.leader.none() && own.leader != own.member;
+  if (!is_proved && (!newer.has_successor || follows)) return {Step::kLag};
   const std::string advice = "Run raftkvctl recover on a member's machine to see the choices.";
   if (has(kConflict)) {
     return {Step::kWait,

@@ -94,6 +94,8 @@ StatusOr<bool> Starter::CarryOut() {
     case Action::kSetAside:
       return go_on(SetAsideForRestore());
     case Action::kOffer:
+      // Without an offer, this node agrees to found the cluster.
+      if (!decision_.offer) RAFTKV_RETURN_IF_ERROR(NoteFounding());
       Offer(decision_.offer);
       return true;
     case Action::kAssumeMembers:
@@ -345,20 +347,22 @@ void Starter::NoteOrigin(HistoryId history, StartRecord* record) const {
   if (listed_series_) origin->mutable_series()->Add(listed_series_->begin(), listed_series_->end());
 }
 
+Status Starter::NoteFounding() {
+  // An operator who begins empty while the storage does not respond gives up whatever it has.
+  const bool may_compare = facts_.flags.has_backup() && (listed_series_ || !facts_.HasChosen(RecoverRequest::BEGIN_EMPTY));
+  if (!may_compare && !record_->Get().has_origin()) return Status::Ok();
+  return record_->Update([&](StartRecord* record) {
+    record->clear_origin();
+    if (may_compare) NoteOrigin(HistoryId(), record);
+  });
+}
+
 Status Starter::Bootstrap(std::span<const Peer> peers) {
   const Flags& flags = facts_.flags;
   Membership members;
   std::optional<ClusterHistory> begun;
-  // Record this before the founders agree. After a crash, the next start does not list the backup again.
-  if (!facts_.directory.is_founder && (flags.has_backup() || record_->Get().has_origin())) {
-    // An operator who begins empty while the storage does not respond gives up whatever it has.
-    const bool may_compare =
-        flags.has_backup() && (listed_series_ || !facts_.HasChosen(RecoverRequest::BEGIN_EMPTY));
-    RAFTKV_RETURN_IF_ERROR(record_->Update([&](StartRecord* record) {
-      record->clear_origin();
-      if (may_compare) NoteOrigin(HistoryId(), record);
-    }));
-  }
+  // After a crash, a founder may follow the others without another look at the backup.
+  if (!first_start_ || !flags.has_backup() || listed_series_ || facts_.choice) RAFTKV_RETURN_IF_ERROR(NoteFounding());
   for (const ClusterMember& member : flags.members) {
     members.voters.insert(member.id);
     members.info[member.id].peer_urls = member.peer_urls;

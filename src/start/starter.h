@@ -84,6 +84,7 @@ class Starter {
   Status AskPeers();
   void ListBackups();
   Status AskOwnAddress();
+  Status NoteFounding();
   void NoteOrigin(HistoryId history, StartRecord* record) const;
   Status Bootstrap(std::span<const Peer> peers);
   Status Join(const Peer& cluster);

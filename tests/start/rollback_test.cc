@@ -39,6 +39,17 @@ TEST(RollbackTest, OnlyAllMembersTogetherSetTheirDataAside) {
   EXPECT_EQ(StepFor(kBehind, kSetAside, kSetAside), Step::kRestore);
 }
 
+TEST(RollbackTest, ALeaderThatAloneSeesALaterHistorySaysSo) {
+  const auto step_under = [](uint64_t leader) {
+    return DecideRollback(
+               {.member = NodeId(1), .leader = NodeId(leader), .rollback = Rollback::kConflict},
+               ThreeVoters(), {.has_successor = true}, {}, /*restores_unasked=*/true)
+        .action;
+  };
+  EXPECT_EQ(step_under(2), Step::kLag);
+  EXPECT_EQ(step_under(1), Step::kWait);
+}
+
 TEST(RollbackTest, WithoutTheFlagOnlyAnOperatorHasThemRestore) {
   using enum Rollback;
   EXPECT_EQ(StepFor(kBehind, kBehind, kBehind, false, /*restores_unasked=*/false), Step::kWait);
