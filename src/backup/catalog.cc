@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/histories.h"
 #include "common/errors/reason.h"
 #include "common/formats/moment.h"
 #include "store/snapshot/snapshot_file.h"
@@ -198,6 +199,8 @@ int64_t Series::LastTimeMs() const {
 }
 
 bool Series::Supersedes(const Series& other) const {
+  if (!id().none() && id() == other.id() && end() > other.end() && LeadsTo(other, *this))
+    return true;
   const auto seen = label.known.find(other.name);
   return seen != label.known.end() && seen->second == other.mark_name.number &&
          !other.label.known.contains(name);

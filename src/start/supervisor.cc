@@ -243,21 +243,19 @@ void Supervisor::CompareClocks(const MemberView& view) {
   if (std::exchange(note_.clock_ahead_ms, lead.ahead_ms) != lead.ahead_ms) SaveNote();
 }
 
-// The calendar can be behind the majority's clocks, for example if a survivor with a slow clock has
-// set it. Writes must not seem older for that.
+// The calendar can fall behind at any moment, for example if the members that are left have slow clocks.
+// Writes must not seem older for that, so they are also dated by this machine's clock.
 void Supervisor::CompareCalendar() {
   const int64_t now_ms = world_->SteadyMs();
   if (!first_leader_ms_ || now_ms - *first_leader_ms_ < kWorkingAfterMs) return;
   const uint64_t stamp_ms = recovered_.kv_store->applied().time_ms;
-  const store::Calendar calendar = recovered_.kv_store->calendar();
   const int64_t wall_ms = world_->WallMs();
   const MemberView view = member_->View();
-  if (view.leader.none() || !view.cluster_ms || !note_.clock_ahead_ms || calendar.empty()) return;
+  if (view.leader.none() || !view.cluster_ms || !note_.clock_ahead_ms) return;
   const int64_t ahead_ms = wall_ms - static_cast<int64_t>(*view.cluster_ms);
-  const int64_t error_ms = note_.ahead_of_stamps_ms
-                               ? std::abs(ahead_ms - *note_.ahead_of_stamps_ms)
-                               : ahead_ms - calendar.offset_ms() - *note_.clock_ahead_ms;
-  if (error_ms <= kCalendarErrorMs) return;
+  if (note_.ahead_of_stamps_ms &&
+      std::abs(ahead_ms - *note_.ahead_of_stamps_ms) <= kCalendarErrorMs)
+    return;
   // After a start, this member's copy of the cluster's clock is behind until it sees a new stamp.
   if (caught_up_stamp_ms_ && stamp_ms > *caught_up_stamp_ms_) {
     note_.ahead_of_stamps_ms = ahead_ms;

@@ -155,6 +155,17 @@ TEST_F(NewerBackupTest, AClusterWithoutASeriesWaitsForOneThatItDidNotSeeWhenItBe
   EXPECT_EQ(CompareWithBackup(facts).action, kPass);
 }
 
+TEST_F(NewerBackupTest, TheSeriesThatGoesFurtherInALogIsTheLaterOneWhateverTheClocksSay) {
+  backup::Series further = SeriesOf("further", log_.history, 30);
+  own_.changes = {{Index(1), Index(20)}};
+  further.changes = {{Index(25), Index(30)}};
+  own_.mark_name.time_ms = further.mark_name.time_ms + 3'600'000;
+  EXPECT_TRUE(further.Supersedes(own_));
+  EXPECT_FALSE(own_.Supersedes(further));
+  further.label.owner = {"clone:2380"};
+  EXPECT_FALSE(further.Supersedes(own_));
+}
+
 TEST_F(NewerBackupTest, ChangesAfterTheLastMarkCount) {
   own_.changes = {{Index(21), Index(22)}};
   EXPECT_TRUE(FindNewerBackup(log_, {own_}));

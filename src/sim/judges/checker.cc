@@ -107,7 +107,7 @@ void Checker::OnRecovered(const SimNode& node, const wal::RecoveredLog& log,
                           const store::AppliedRecord& applied) {
   SettleInterrupted(node, node.id(), applied.position);
   Shadow found = Shadow::Of(log);
-  commit_seen_.erase(node.id());
+  commit_seen_.erase(&node);
   served_[node.id()].started_us = node.clock().steady;
   const auto known = shadows_.find(node.id());
   // Where its disk was damaged, the node is about to find that out itself, and must not start.
@@ -280,7 +280,7 @@ void Checker::AfterInput(const SimNode& node) {
     CheckStoredByQuorum(node, position);
     committed_in_[core.term()] = position;
   }
-  Index& commit = commit_seen_[node.id()];
+  Index& commit = commit_seen_[&node];
   if (core.commit() < commit) Fail(node, "the commit index went back");
   commit = core.commit();
 }

@@ -183,7 +183,8 @@ class Checker : public NodeObserver {
     bool operator==(const StateHash&) const = default;
   };
   std::map<Index, StateHash> hashes_;
-  std::map<NodeId, Index> commit_seen_;    // the commit index of each running node
+  // The commit index of each running node. Two may have joined under one id, if a volume was swapped.
+  std::map<const SimNode*, Index> commit_seen_;
   std::optional<uint64_t> first_time_ms_;  // the first timestamp of a command
   uint64_t acknowledged_ = 0;
   uint64_t hashes_compared_ = 0;
