@@ -60,7 +60,8 @@ struct Series {
   int64_t BeganMs() const;  // as its name says
   // Returns the latest time of day at which it is known to have been written.
   int64_t LastTimeMs() const;
-  // Returns whether `other` has not been written since the owner of this series first saw it.
+  // Returns whether this series goes further in the log of `other`, or else whether `other` has not been
+  // written since the owner of this series first saw it.
   bool Supersedes(const Series& other) const;
   // Returns the last entry that the series should have.
   Index end() const;

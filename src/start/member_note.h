@@ -24,8 +24,7 @@ struct MemberNote {
   bool may_be_given_up = false;  // as in DirectoryFacts
   // How far this machine's clock is ahead of most members' clocks, by which the calendar goes.
   std::optional<int64_t> clock_ahead_ms;
-  // How far it is ahead of the stamps of new entries. This is set only together with the above, once
-  // the calendar has been behind in this run.
+  // How far it is ahead of the stamps of new entries. This is set only together with the above.
   std::optional<int64_t> ahead_of_stamps_ms;
 };
 
