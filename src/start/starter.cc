@@ -349,7 +349,8 @@ void Starter::NoteOrigin(HistoryId history, StartRecord* record) const {
 
 Status Starter::NoteFounding() {
   // An operator who begins empty while the storage does not respond gives up whatever it has.
-  const bool may_compare = facts_.flags.has_backup() && (listed_series_ || !facts_.HasChosen(RecoverRequest::BEGIN_EMPTY));
+  const bool may_compare = facts_.flags.has_backup() &&
+                           (listed_series_ || !facts_.HasChosen(RecoverRequest::BEGIN_EMPTY));
   if (!may_compare && !record_->Get().has_origin()) return Status::Ok();
   return record_->Update([&](StartRecord* record) {
     record->clear_origin();
@@ -362,7 +363,8 @@ Status Starter::Bootstrap(std::span<const Peer> peers) {
   Membership members;
   std::optional<ClusterHistory> begun;
   // After a crash, a founder may follow the others without another look at the backup.
-  if (!first_start_ || !flags.has_backup() || listed_series_ || facts_.choice) RAFTKV_RETURN_IF_ERROR(NoteFounding());
+  if (!first_start_ || !flags.has_backup() || listed_series_ || facts_.choice)
+    RAFTKV_RETURN_IF_ERROR(NoteFounding());
   for (const ClusterMember& member : flags.members) {
     members.voters.insert(member.id);
     members.info[member.id].peer_urls = member.peer_urls;
