@@ -428,8 +428,12 @@ TEST_F(CrashTest, OpeningGetsTheTornFileOutOfTheWay) {
     ASSERT_EQ(store::ScanWalFiles(crashed)->recovery, WalRecovery::kTornTail);
     const auto engine = ScanAndOpen(crashed);
     ASSERT_TRUE(engine.ok()) << engine.status();
-    EXPECT_TRUE(!fs::exists(wal) || fs::file_size(wal) == 0);
-    ASSERT_EQ(store::ScanWalFiles(crashed)->recovery, WalRecovery::kClean);
+    // RocksDB deletes files in the background, so this looks at what a crash would leave now.
+    const std::string again = NewPath();
+    CopyDirectory(crashed, again);
+    const fs::path torn = again / fs::path(wal).filename();
+    EXPECT_TRUE(!fs::exists(torn) || fs::file_size(torn) == 0);
+    ASSERT_EQ(store::ScanWalFiles(again)->recovery, WalRecovery::kClean);
   }
 }
 
