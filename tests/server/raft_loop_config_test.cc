@@ -140,6 +140,8 @@ TEST_F(RaftLoopTest, ANewLeaderWaitsForNewsOfTheMembersThatAChangeNeeds) {
   node.Hear(NodeId(3), Term(6), raft::AppendResponse{.match = Index(1)});
   // 1 and 2 are to go on without 3, and 2 has not been heard of: it may be up, or not.
   auto removed = node.Change([](const ClusterView& view) { return RemoveMember(view, NodeId(3)); });
+  ASSERT_TRUE(
+      second.WaitFor([](const auto& frame) { return frame.heartbeat().read_round() == 1; }));
   ASSERT_EQ(removed.wait_for(10 * options_.tick), std::future_status::timeout);
   node.Hear(NodeId(2), Term(6), raft::AppendResponse{.match = Index(1)});
   ASSERT_EQ(removed.wait_for(10 * options_.tick), std::future_status::timeout)

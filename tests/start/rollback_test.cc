@@ -157,6 +157,8 @@ TEST_F(NewerBackupTest, AClusterWithoutASeriesWaitsForOneThatItDidNotSeeWhenItBe
 
 TEST_F(NewerBackupTest, TheSeriesThatGoesFurtherInALogIsTheLaterOneWhateverTheClocksSay) {
   backup::Series further = SeriesOf("further", log_.history, 30);
+  own_.calendar.Add({}, /*clock_ms=*/1000, /*revision=*/1);
+  further.calendar = own_.calendar;
   own_.changes = {{Index(1), Index(20)}};
   further.changes = {{Index(25), Index(30)}};
   own_.mark_name.time_ms = further.mark_name.time_ms + 3'600'000;
