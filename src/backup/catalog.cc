@@ -199,8 +199,9 @@ int64_t Series::LastTimeMs() const {
 }
 
 bool Series::Supersedes(const Series& other) const {
-  if (!id().none() && id() == other.id() && end() > other.end() && LeadsTo(other, *this))
-    return true;
+  // A series may begin with a full copy, and have no file of changes yet.
+  const bool goes_further = std::max(end(), committed()) > std::max(other.end(), other.committed());
+  if (!id().none() && id() == other.id() && goes_further && AreOfOneLog(other, *this)) return true;
   const auto seen = label.known.find(other.name);
   return seen != label.known.end() && seen->second == other.mark_name.number &&
          !other.label.known.contains(name);

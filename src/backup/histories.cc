@@ -185,7 +185,8 @@ std::vector<const Series*> LastOfEachLog(const std::vector<const Series*>& all) 
         last, [series](const Series* other) { return AreOfOneLog(*series, *other); });
     if (same == last.end()) {
       last.push_back(series);
-    } else if (series->end() > (*same)->end()) {
+    } else if (std::max(series->end(), series->committed()) >
+               std::max((*same)->end(), (*same)->committed())) {
       *same = series;
     }
   }

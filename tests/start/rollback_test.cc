@@ -164,6 +164,9 @@ TEST_F(NewerBackupTest, TheSeriesThatGoesFurtherInALogIsTheLaterOneWhateverTheCl
   own_.mark_name.time_ms = further.mark_name.time_ms + 3'600'000;
   EXPECT_TRUE(further.Supersedes(own_));
   EXPECT_FALSE(own_.Supersedes(further));
+  further.changes.clear();  // it has only a full copy
+  EXPECT_TRUE(further.Supersedes(own_));
+  EXPECT_FALSE(own_.Supersedes(further));
   further.label.owner = {"clone:2380"};
   EXPECT_FALSE(further.Supersedes(own_));
 }

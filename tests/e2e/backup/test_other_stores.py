@@ -61,7 +61,8 @@ def test_a_missing_bucket_does_not_pass_for_an_empty_one(absent):
 
 def test_listings_that_lag_cause_no_new_series_no_more_copies_and_no_alarm(make_cluster):
     with S3Mock(listing_lag=LAG_S) as store:
-        cluster = make_cluster(3, **QUICK)
+        # Shorter than the listings lag, but longer than a busy machine stalls.
+        cluster = make_cluster(3, backup_lag=f"{LAG_S // 2}s")
         place = use_bucket(cluster, store)
         write_for(cluster.start().leader(), LAG_S + 4)
         leader = cluster.follower()

@@ -94,9 +94,11 @@ def put_small(client, node):
 
 def back_up(client, node):
     file = node.cluster.dir / "snapshot"
-    raftkvctl([node], "snapshot", "save", file, timeout_s=200)
+    patience = "--dial-timeout=60s"  # the mix takes all processors
+    raftkvctl([node], "snapshot", "save", file, patience, timeout_s=200)
     file.unlink()
-    subprocess.run(["etcdctl", "--endpoints", node.address, "snapshot", "save", file], check=True, capture_output=True)
+    subprocess.run(["etcdctl", "--endpoints", node.address, patience, "snapshot", "save", file], check=True,
+                   capture_output=True)
     file.unlink()
 
 
