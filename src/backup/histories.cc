@@ -179,14 +179,17 @@ std::string FlagToChoose(const Series& series, const std::vector<const Series*>&
 }
 
 std::vector<const Series*> LastOfEachLog(const std::vector<const Series*>& all) {
+  // One that can't be restored yet must not hide one that can.
+  const auto rank = [](const Series* series) {
+    return std::pair(series->HasOrHadCopy(), std::max(series->end(), series->committed()));
+  };
   std::vector<const Series*> last;
   for (const Series* series : all) {
     const auto same = std::ranges::find_if(
         last, [series](const Series* other) { return AreOfOneLog(*series, *other); });
     if (same == last.end()) {
       last.push_back(series);
-    } else if (std::max(series->end(), series->committed()) >
-               std::max((*same)->end(), (*same)->committed())) {
+    } else if (rank(series) > rank(*same)) {
       *same = series;
     }
   }

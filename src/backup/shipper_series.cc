@@ -262,8 +262,13 @@ void Shipper::UpdateKnown() {
            !label.diverged_from.contains(known.first);
   });
   for (const Series& other : *others_) {
-    // This cluster has also replaced an unrelated one that ran at its addresses.
-    const bool has_run_here = !other.label.owner.empty() && !HaveOtherOwners(own, other);
+    // This cluster has also replaced an unrelated one that ran at its addresses. But every single node has
+    // the default address, so there the cluster id must fit too.
+    const bool is_stranger = other.label.owner.contains("127.0.0.1:2380") &&
+                             !HasOrHadClusterId(other, own.cluster) &&
+                             !HasOrHadClusterId(own, other.cluster);
+    const bool has_run_here =
+        !other.label.owner.empty() && !HaveOtherOwners(own, other) && !is_stranger;
     if (other.name == series() || (other.has_label && !has_run_here && !AreRelated(own, other)))
       continue;
     // The next leader may have begun that series, and an old copy must not pass over it.

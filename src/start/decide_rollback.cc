@@ -22,7 +22,7 @@ std::optional<backup::NewerBackup> FindUnseenSeries(const Comparison& facts) {
       std::ranges::contains(facts.series, log.history.id, &backup::Series::id)) {
     return std::nullopt;
   }
-  // A founder would have waited for a backup from any addresses, but a restore has chosen its source.
+  // A founder also waits for a backup with its cluster id at other addresses. A restore has chosen its source.
   const bool was_founded = log.history.ancestors.empty();
   const std::set<std::string> owned = backup::OwnedBy(log.site, facts.series);
   std::vector<backup::Series> unseen = facts.series;

@@ -362,8 +362,8 @@ Status Starter::Bootstrap(std::span<const Peer> peers) {
   const Flags& flags = facts_.flags;
   Membership members;
   std::optional<ClusterHistory> begun;
-  // After a crash, a founder may follow the others without another look at the backup.
-  if (!first_start_ || !flags.has_backup() || listed_series_ || facts_.choice)
+  // A node that has agreed with other founders goes by what it had seen then, unless an operator has chosen.
+  if (!first_start_ || !flags.has_backup() || facts_.HasChosen(RecoverRequest::BEGIN_EMPTY))
     RAFTKV_RETURN_IF_ERROR(NoteFounding());
   for (const ClusterMember& member : flags.members) {
     members.voters.insert(member.id);
