@@ -199,9 +199,8 @@ int64_t Series::LastTimeMs() const {
 }
 
 bool Series::Supersedes(const Series& other) const {
-  // A series may begin with a full copy, and have no file of changes yet.
-  const bool goes_further = std::max(end(), committed()) > std::max(other.end(), other.committed());
-  if (!id().none() && id() == other.id() && goes_further && AreOfOneLog(other, *this)) return true;
+  if (!id().none() && id() == other.id() && last() > other.last() && AreOfOneLog(other, *this))
+    return true;
   const auto seen = label.known.find(other.name);
   return seen != label.known.end() && seen->second == other.mark_name.number &&
          !other.label.known.contains(name);

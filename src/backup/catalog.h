@@ -60,8 +60,8 @@ struct Series {
   int64_t BeganMs() const;  // as its name says
   // Returns the latest time of day at which it is known to have been written.
   int64_t LastTimeMs() const;
-  // Returns whether this series goes further in the log of `other`, or else whether `other` has not been
-  // written since the owner of this series first saw it.
+  // Returns whether this series is the later of the two, without trusting any clock. It is if both are of one
+  // log and this one goes further, or if its cluster has seen `other` and nobody has written to that since.
   bool Supersedes(const Series& other) const;
   // Returns the last entry that the series should have.
   Index end() const;
@@ -69,6 +69,9 @@ struct Series {
   Index committed() const {
     return std::max(mark_name.index, latest ? latest->last_file.last : Index());
   }
+  // Returns the last entry that its cluster is known to have committed. That is beyond end() if, for example,
+  // the series begins with a full copy and has no changes yet.
+  Index last() const { return std::max(end(), committed()); }
   // Returns the last entry that its files of changes lead to from the state at `index`.
   Index Reach(Index index) const;
   // Returns the file that is missing after `index`, which must be before end(). In truth it may have

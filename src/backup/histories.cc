@@ -85,14 +85,15 @@ bool AreRelated(const Series& a, const Series& b) {
 
 bool LeadsTo(const Series& earlier, const Series& later) {
   if (AreOfOneHistory(earlier, later) && HaveOtherOwners(earlier, later)) return false;
-  if (raft::DifferAt(earlier.label.lineage, later.label.lineage, earlier.end())) return false;
-  if (earlier.end() > later.end() || earlier.label.diverged_from.contains(later.name) ||
+  if (raft::DifferAt(earlier.label.lineage, later.label.lineage, earlier.last())) return false;
+  if (earlier.last() > later.last() || earlier.label.diverged_from.contains(later.name) ||
       later.label.diverged_from.contains(earlier.name) || !HaveSameFirstNote(earlier, later)) {
     return false;
   }
   const std::vector<store::AppliedNote> notes = store::NotesOf(later.calendar);
   if (notes.size() < store::kPeriodsMax && FirstNoteOnlyIn(earlier, later)) return false;
-  // An old copy of a directory notes its start at an entry that the original had long passed.
+  // An old copy of a directory notes its start at an entry that the original had long passed. Only
+  // files of changes count here, because marks also cover entries without commands.
   const std::optional<store::AppliedNote> next = FirstNoteOnlyIn(later, earlier);
   return !next || next->note.after_index >= earlier.end();
 }
@@ -181,7 +182,7 @@ std::string FlagToChoose(const Series& series, const std::vector<const Series*>&
 std::vector<const Series*> LastOfEachLog(const std::vector<const Series*>& all) {
   // One that can't be restored yet must not hide one that can.
   const auto rank = [](const Series* series) {
-    return std::pair(series->HasOrHadCopy(), std::max(series->end(), series->committed()));
+    return std::pair(series->HasOrHadCopy(), series->last());
   };
   std::vector<const Series*> last;
   for (const Series* series : all) {

@@ -26,7 +26,7 @@ bool IsAncestor(const Series& earlier, const Series& later);
 bool AreRelated(const Series& a, const Series& b);
 // Returns whether the log of `later` went through all of `earlier`. They must be related.
 bool LeadsTo(const Series& earlier, const Series& later);
-// Works like LeadsTo for a series of the same history that is locked. It can only exclude.
+// Stands in for LeadsTo if a series of the same history is locked. It can only exclude, by files of changes.
 bool MayLeadTo(const Series& locked, const Series& later);
 // Returns whether a series that can't be read may hold later writes of the cluster of `other`.
 bool MayBeNewer(const Series& unreadable, const Series& other);

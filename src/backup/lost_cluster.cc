@@ -58,8 +58,7 @@ const Series* NewestOf(const SeriesList& some) {
 // Names and tokens repeat between clusters, so only addresses count.
 bool RanHere(const Series& series, const LostCluster& lost) {
   return std::ranges::any_of(series.label.peer_urls, [&](const std::string& url) {
-    // Every single node has this address by default.
-    const bool is_default = url.ends_with("//127.0.0.1:2380") || url.ends_with("//localhost:2380");
+    const bool is_default = AddressOf(url) == kDefaultAddress;
     const std::set<std::string>& owner = series.label.owner;
     if (!owner.empty() && !owner.contains(AddressOf(url))) return false;
     return lost.peer_urls.contains(url) && (!is_default || HasOrHadClusterId(series, lost.cluster));

@@ -53,14 +53,9 @@ OwnPast ReadOwnPast(const OwnLog& log, const std::vector<Series>& all,
   return past;
 }
 
-const HistoryBranch* BranchFrom(HistoryId ancestor, const ClusterHistory& history) {
-  const auto branch = std::ranges::find(history.ancestors, ancestor, &HistoryBranch::id);
-  return branch == history.ancestors.end() ? nullptr : &*branch;
-}
-
 bool IsSuccessor(const Series& series, const OwnLog& log, const OwnPast& past) {
   if (Mutated(Mutation::kSupersededServes)) return false;
-  if (BranchFrom(log.history.id, series.label.history) != nullptr) {
+  if (DescendsFrom(series.label.history, log.history.id)) {
     // Older versions did not record which series they knew, so only the time can tell. Their
     // recovered clones list the original's addresses beside their own.
     return !series.label.owner.empty() ||
@@ -68,16 +63,15 @@ bool IsSuccessor(const Series& series, const OwnLog& log, const OwnPast& past) {
             std::ranges::includes(log.site.peer_urls, series.label.peer_urls));
   }
   // It may also have replaced this history by going back to a common ancestor.
-  return BranchFrom(series.id(), log.history) == nullptr &&
+  return !DescendsFrom(log.history, series.id()) &&
          std::ranges::any_of(past.series,
                              [&](const auto& own) { return series.label.known.contains(own); });
 }
 
 bool HasWritesOf(const Series& series, const OwnLog& log) {
   const bool differs = raft::DifferAt(log.outline.lineage, series.label.lineage, log.last_write);
-  if (IsOfSameLog(log, series))
-    return log.last_write <= std::max(series.committed(), series.end()) && !differs;
-  const HistoryBranch* const branch = BranchFrom(log.history.id, series.label.history);
+  if (IsOfSameLog(log, series)) return log.last_write <= series.last() && !differs;
+  const HistoryBranch* const branch = BranchOff(series.label.history, log.history.id);
   if (branch == nullptr || log.last_write > branch->position.index) return false;
   if (FindRecovery(series.label.history, log.history)) return !differs;
   // A restore has begun a new log since, so only the terms can be compared.
@@ -137,7 +131,7 @@ bool HaveOtherOwners(const Series& a, const Series& b) {
 
 bool HoldsAllOf(const OwnLog& log, const Series& series) {
   const Index end = series.committed();
-  return std::max(end, series.end()) <= log.last &&
+  return series.last() <= log.last &&
          !raft::DifferAt(log.outline.lineage, series.label.lineage, end) &&
          (log.applied < end || log.revision >= RevisionOf(series));
 }
@@ -161,7 +155,7 @@ std::optional<NewerBackup> FindNewerBackup(const OwnLog& log, const std::vector<
       if ((!is_owned && !is_new_here) || HoldsAllOf(log, series) ||
           Mutated(Mutation::kRollbackUnnoticed))
         continue;
-      newer.end = std::max({newer.end, series.committed(), series.end()});
+      newer.end = std::max(newer.end, series.last());
       newer.has_forked = newer.has_forked ||
                          raft::HaveForked(log.outline, {series.label.lineage, series.committed()});
     } else {

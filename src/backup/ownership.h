@@ -15,6 +15,8 @@ namespace raftkv::backup {
 
 // Returns a peer URL without its scheme, because turning TLS on does not move a cluster.
 std::string AddressOf(const std::string& peer_url);
+// Every single node has this address by default, so it does not show that two clusters are the same.
+inline constexpr const char* kDefaultAddress = "127.0.0.1:2380";
 
 // Describes where a cluster runs, as one member sees it.
 struct Site {

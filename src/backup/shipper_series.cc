@@ -262,9 +262,8 @@ void Shipper::UpdateKnown() {
            !label.diverged_from.contains(known.first);
   });
   for (const Series& other : *others_) {
-    // This cluster has also replaced an unrelated one that ran at its addresses. But every single node has
-    // the default address, so there the cluster id must fit too.
-    const bool is_stranger = other.label.owner.contains("127.0.0.1:2380") &&
+    // This cluster has also replaced an unrelated one that ran at its addresses.
+    const bool is_stranger = other.label.owner.contains(kDefaultAddress) &&
                              !HasOrHadClusterId(other, own.cluster) &&
                              !HasOrHadClusterId(own, other.cluster);
     const bool has_run_here =

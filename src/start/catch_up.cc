@@ -107,8 +107,7 @@ Status CatchUp(backup::Place* place, const backup::Series& newer,
                const backup::RebuildOptions& rebuild, datadir::Directory* data) {
   const datadir::Recovered& own = data->recovered;
   const Index commit = own.ReplayTo();
-  if (AreDifferent(own.history, {}, newer.label.history, {}) ||
-      std::max(newer.committed(), newer.end()) <= commit ||
+  if (AreDifferent(own.history, {}, newer.label.history, {}) || newer.last() <= commit ||
       raft::DifferAt(own.log.lineage, newer.label.lineage, std::min(commit, newer.committed()))) {
     return {Code::kFailedPrecondition, "they don't continue this member's log"};
   }

@@ -22,7 +22,8 @@ std::optional<backup::NewerBackup> FindUnseenSeries(const Comparison& facts) {
       std::ranges::contains(facts.series, log.history.id, &backup::Series::id)) {
     return std::nullopt;
   }
-  // A founder also waits for a backup with its cluster id at other addresses. A restore has chosen its source.
+  // For a founded cluster, a backup with its cluster id counts even at other addresses, because the cluster may
+  // have moved. After a restore it does not, because the source was chosen.
   const bool was_founded = log.history.ancestors.empty();
   const std::set<std::string> owned = backup::OwnedBy(log.site, facts.series);
   std::vector<backup::Series> unseen = facts.series;

@@ -22,11 +22,6 @@ std::optional<HistoryBranch> FindRecoveryByOperator(const ClusterHistory& later,
   return branch && branch->is_rollback ? std::nullopt : branch;
 }
 
-const HistoryBranch* BranchOff(const ClusterHistory& history, HistoryId ancestor) {
-  const auto branch = std::ranges::find(history.ancestors, ancestor, &HistoryBranch::id);
-  return ancestor.none() || branch == history.ancestors.end() ? nullptr : &*branch;
-}
-
 // Returns the last entry up to `end` that two logs with a common beginning share.
 Index LastAlike(const Standing& a, const Standing& b, Index end) {
   const auto indexes = std::views::iota(uint64_t{1}, end.value() + 1);
@@ -84,8 +79,8 @@ Urls UrlsOfOthers(const Membership& members, NodeId self, const Flags& flags) {
   return urls;
 }
 
-bool DescendsFrom(const ClusterHistory& history, HistoryId ancestor) {
-  return BranchOff(history, ancestor) != nullptr;
+bool HasIntactData(const Standing& member) {
+  return !member.is_damaged && !member.last.index.none();
 }
 
 bool HoldsOtherHistory(const Standing& own, const Standing& other) {
@@ -172,7 +167,7 @@ Index SharedTo(const Standing& given_up, const Standing& kept) {
 }
 
 Standing StandingOf(const backup::Series& series) {
-  const Index end = std::max(series.committed(), series.end());
+  const Index end = series.last();
   return {.history = series.label.history,
           .last = {end, series.label.lineage.last().term},
           .revision = series.latest ? series.latest->revision : 0,

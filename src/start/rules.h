@@ -27,9 +27,10 @@ bool ShareUrl(const Urls& a, const Urls& b);
 // Returns the present member with this peer URL, or none.
 NodeId ListedAt(const Membership& members, const std::string& url);
 
-bool DescendsFrom(const ClusterHistory& history, HistoryId ancestor);
 bool HoldsOtherHistory(const Standing& own, const Standing& other);
 bool IsSameMember(const Standing& own, const Standing& other);
+// A member that has just joined is not damaged, but has no data yet.
+bool HasIntactData(const Standing& member);
 
 // Decides whether a member takes entries, votes and snapshots from `caller`.
 enum class Admission : uint8_t { kAdmitted, kOtherHistory, kLeftOut };

@@ -108,7 +108,7 @@ std::optional<std::string> Supervisor::Step() {
   if (must_look_.exchange(false) || is_due || !UrlsOfSuccessor(view).empty())
     return LookAtOtherHistories(view);
   CompareClocks(view);
-  CompareCalendar();
+  NoteOffsetOfStamps();
   return std::nullopt;
 }
 
@@ -245,7 +245,7 @@ void Supervisor::CompareClocks(const MemberView& view) {
 
 // The calendar can fall behind at any moment, for example if the members that are left have slow clocks.
 // Writes must not seem older for that, so they are also dated by this machine's clock.
-void Supervisor::CompareCalendar() {
+void Supervisor::NoteOffsetOfStamps() {
   const int64_t now_ms = world_->SteadyMs();
   if (!first_leader_ms_ || now_ms - *first_leader_ms_ < kWorkingAfterMs) return;
   const uint64_t stamp_ms = recovered_.kv_store->applied().time_ms;

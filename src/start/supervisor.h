@@ -65,7 +65,7 @@ class Supervisor {
   void See(const Standing& own, const Standing& other);
   bool SaveNote();
   void CompareClocks(const MemberView& view);
-  void CompareCalendar();
+  void NoteOffsetOfStamps();
   void NoteLastWrite(const MemberView& view, int64_t worked_ms);
   void NoteWork(const MemberView& view);
   void NoteDamage(const MemberView& view);

@@ -301,6 +301,38 @@ TEST(Histories, ALeaderThatComesBackWithItsMemoryReportsTheRollback) {
   EXPECT_EQ(frozen.TakeRollback(), 4);
 }
 
+TEST(Histories, ANewClusterReplacesTheOneAtItsAddressUnlessThatIsTheDefault) {
+  for (const std::string url : {"http://a:2380", "http://localhost:2380"}) {
+    Shipping s;
+    s.peer_url = url;
+    s.names_owner = true;
+    s.Put();
+    s.Copy();
+    s.options.cluster = ClusterId(8);
+    s.FoundAgain(HistoryId(2));
+    s.own_history.cluster = s.options.cluster;
+    s.Put();
+    s.Copy();
+    s.shipper->NoteOthers(s.Others());
+    ASSERT_EQ(s.Round(), Status::Ok());
+    EXPECT_EQ(s.Own().Supersedes(s.Others().at(0)), url == "http://a:2380") << url;
+  }
+}
+
+TEST(Histories, ASeriesWithoutAFullCopyDoesNotHideOneThatCanBeRestored) {
+  Shipping s;
+  s.Put();
+  s.Copy();
+  const std::string whole = s.shipper->series();
+  s.CutLogBeyondBackup();
+  ASSERT_EQ(s.Round(), Status::Ok());
+  ASSERT_NE(s.shipper->series(), whole);
+  const std::vector<Series> found =
+      FindBackupsOf(*ReadOtherOutlines(&s.place, /*own=*/""), kCluster, {s.peer_url});
+  ASSERT_EQ(found.size(), 1u);
+  EXPECT_EQ(found[0].name, whole);
+}
+
 TEST(Histories, AStartFindsBackupsByClusterIdOrAddress) {
   Shipping s;
   const auto count = [&s](ClusterId cluster, const std::string& url) {

@@ -34,6 +34,7 @@ struct Shipping final : ShipperSource, raft::LogReader {
   Membership membership() const override {
     Membership members;
     members.info[NodeId(1)].peer_urls = {peer_url};
+    if (names_owner) members.voters.insert(NodeId(1));
     return members;
   }
   raft::Lineage lineage() const override { return terms; }
@@ -134,6 +135,7 @@ struct Shipping final : ShipperSource, raft::LogReader {
   store::Calendar notes;
   ClusterHistory own_history{HistoryId(1), kCluster};
   std::string peer_url = "http://a:2380";
+  bool names_owner = false;  // in its marks, which older versions did not
   std::vector<Entry> entries;
   Index first{1};
   bool has_lost_leadership = false;

@@ -1,6 +1,7 @@
 // When a backup counts as newer than a log, and what the members then do.
 #include <gtest/gtest.h>
 
+#include "backup/histories.h"
 #include "start/decide_rollback.h"
 
 namespace raftkv::start {
@@ -167,6 +168,10 @@ TEST_F(NewerBackupTest, TheSeriesThatGoesFurtherInALogIsTheLaterOneWhateverTheCl
   further.changes.clear();  // it has only a full copy
   EXPECT_TRUE(further.Supersedes(own_));
   EXPECT_FALSE(own_.Supersedes(further));
+  EXPECT_FALSE(LeadsTo(further, own_));
+  further.calendar.Add({.offset_ms = 5000, .after_revision = 9, .after_index = Index(22)},
+                       /*clock_ms=*/2000, /*revision=*/9);
+  EXPECT_TRUE(further.Supersedes(own_));
   further.label.owner = {"clone:2380"};
   EXPECT_FALSE(further.Supersedes(own_));
 }

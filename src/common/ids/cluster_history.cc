@@ -104,6 +104,15 @@ ClusterHistory RolledBackHistory(const ClusterHistory& parent, LogPosition posit
   return history;
 }
 
+const HistoryBranch* BranchOff(const ClusterHistory& history, HistoryId ancestor) {
+  const auto branch = std::ranges::find(history.ancestors, ancestor, &HistoryBranch::id);
+  return ancestor.none() || branch == history.ancestors.end() ? nullptr : &*branch;
+}
+
+bool DescendsFrom(const ClusterHistory& history, HistoryId ancestor) {
+  return BranchOff(history, ancestor) != nullptr;
+}
+
 bool IsRollbackOf(const ClusterHistory& later, HistoryId earlier) {
   for (const HistoryBranch& branch : later.ancestors) {
     if (!branch.is_rollback) break;

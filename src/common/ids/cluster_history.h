@@ -70,6 +70,10 @@ ClusterHistory RecoveredHistory(const ClusterHistory& parent, LogPosition positi
 ClusterHistory RolledBackHistory(const ClusterHistory& parent, LogPosition position,
                                  int64_t revision, int64_t time_ms, HistoryId id);
 
+// Returns where `history` left `ancestor`, or null if it does not descend from that.
+const HistoryBranch* BranchOff(const ClusterHistory& history, HistoryId ancestor);
+bool DescendsFrom(const ClusterHistory& history, HistoryId ancestor);
+
 // Returns whether one or more rollbacks, and nothing else, lead from `earlier` to `later`.
 bool IsRollbackOf(const ClusterHistory& later, HistoryId earlier);
 
