@@ -254,12 +254,7 @@ class Assessment {
 
   void AssessDamage() {
     Say("No member that responds has intact data. raftkv-dump salvage may get most of it back.");
-    if (sides_.size() == 1 && sides_.front().nodes.size() == 1 && UsableData(survey_.nodes.front()))
-      OfferBackups();
-    if (out_.choices().empty() && !survey_.backup_place.empty()) {
-      Say("To restore the backup, stop all members, move their data directories away, start them, "
-          "and run raftkvctl recover again.");
-    }
+    OfferBackups();
     for (Choice& choice : *out_.mutable_choices()) choice.set_is_default(false);
     for (const Side& side : sides_) {
       if (side.witness == nullptr) OfferToKeep(side, /*may_be_default=*/false);

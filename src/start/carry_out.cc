@@ -28,9 +28,14 @@ StatusOr<Situation> AskForSurvey(Door* door, const RecoverRequest& wish, bool sk
 }
 
 bool HaveAllArrived(const Choice& agreed, const Situation& situation) {
-  return std::ranges::all_of(agreed.awaited(), [&situation](const std::string& name) {
-    return std::ranges::any_of(situation.nodes(), [&name](const Situation::Node& node) {
-      return node.name() == name && node.is_whole();
+  // If an intact member turns up, the cluster may become whole without the restore that was chosen.
+  const auto is_not_restored = [&agreed](const Situation::Node& node) {
+    return agreed.steps(0).kind() == RecoverRequest::RESTORE &&
+           std::ranges::contains(agreed.gives_up(), "history " + node.history());
+  };
+  return std::ranges::all_of(agreed.awaited(), [&](const std::string& name) {
+    return std::ranges::any_of(situation.nodes(), [&](const Situation::Node& node) {
+      return node.name() == name && node.is_whole() && !is_not_restored(node);
     });
   });
 }

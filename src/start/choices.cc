@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <ranges>
 
 #include "backup/histories.h"
 #include "common/formats/moment.h"
@@ -95,12 +96,14 @@ bool GiveUpLog(const Peer& node, const std::string& owners, const Standing& kept
   return true;
 }
 
-// Members that a recovery has left out don't run, but still have their data. Returns whether they
-// have writes that `series` lacks.
-bool GiveUpDataOfWaitingNodes(const Survey& survey, const backup::Series* series, Choice* choice) {
+// Damaged members, and those that a recovery has left out, still have data. Returns whether they have writes
+// that `series` lacks. Members that have compared themselves with the backup are left to the caller.
+bool GiveUpUnusedData(const Survey& survey, const backup::Series* series, Choice* choice) {
   bool loses_writes = false;
   for (const Peer& node : survey.nodes) {
-    if (node.standing || UsableData(node) == nullptr) continue;
+    if (UsableData(node) == nullptr ||
+        (node.standing && node.standing->rollback != Rollback::kNone))
+      continue;
     if (!GiveUpLog(node, NameOf(node), series ? StandingOf(*series) : Standing(), choice)) continue;
     choice->add_gives_up(AsProtoText("writes of " + NameOf(node)));
     loses_writes = true;
@@ -321,8 +324,12 @@ bool IsAboutToJoin(const Side& side, const Peer& node) {
 StatusOr<Choice> ChooseToKeep(const Survey& survey, std::span<const Side> sides, const Side& side,
                               const RecoverRequest& wish) {
   const Standing& kept = *UsableData(*side.best);
-  const std::string names = Join(side.Names(), ", ");
-  Choice choice = NewChoice("keep-" + side.Names().front(), "Go on with the data of " + names);
+  Side sources = side;
+  std::erase_if(sources.nodes, [&](const Peer* node) {
+    return UsableData(*node)->is_damaged && !kept.is_damaged;
+  });
+  Choice choice = NewChoice("keep-" + sources.Names().front(),
+                            "Go on with the data of " + Join(sources.Names(), ", "));
   const auto held =
       std::ranges::find_if(side.nodes, [](const Peer* node) { return IsHeldByBackup(*node); });
   if (side.witness == nullptr && held != side.nodes.end() && sides.size() > 1 && MayElect(side)) {
@@ -377,10 +384,16 @@ StatusOr<Choice> ChooseToKeep(const Survey& survey, std::span<const Side> sides,
 Choice ChooseToHeal(const Survey& survey, const Side& side, const ClusterMember& member) {
   const std::string& name = member.name;
   Choice choice = NewChoice("heal-" + name, "Give " + name + " a fresh copy of the data");
-  Say("Choose this if its data is damaged or gone. No write is lost. Start " + name +
-          " afterwards, and it sets its old data aside and joins.",
+  const bool is_member = FindMember(*side.witness, member.peer_urls) != nullptr;
+  Say(fmt::format(
+          "Choose this if its data is damaged or gone. {} Start {} afterwards, and it sets its "
+          "old data aside and joins.",
+          is_member ? "No write is lost."
+                    : "It is no member now, so writes that only it has stay lost.",
+          name),
       &choice);
-  AddAdmission(survey, side, member.peer_urls, nullptr, &choice);
+  AddAdmission(survey, side, member.peer_urls, is_member ? nullptr : UsableData(*side.witness),
+               &choice);
   choice.add_gives_up("member " + member.peer_urls.front());
   return choice;
 }
@@ -409,7 +422,7 @@ Choice ChooseNewerBackup(const Survey& survey, const Side& side, const Peer& hel
   const auto ahead = std::ranges::find_if(side.nodes, [](const Peer* node) {
     return UsableData(*node)->rollback == Rollback::kConflict;
   });
-  const bool loses_writes = GiveUpDataOfWaitingNodes(survey, series, &choice);
+  const bool loses_writes = GiveUpUnusedData(survey, series, &choice);
   if (ahead == side.nodes.end()) {
     Say(std::string(loses_writes ? "" : "Loses no write that a member has. ") +
             "Writes that never reached the backup stay lost.",
@@ -455,27 +468,41 @@ Choice ChooseOlderData(const Survey& survey, const Side& side, const Peer& held)
 
 Choice ChooseToRestore(const Survey& survey, const backup::Series* series, bool names_series) {
   Choice choice = NewChoice("restore", "Restore the backup");
-  RecoverRequest* const step = choice.add_steps();
-  step->set_kind(RecoverRequest::RESTORE);
+  RecoverRequest step;
+  step.set_kind(RecoverRequest::RESTORE);
   choice.set_is_default(!names_series);
   if (series != nullptr) {
     const std::string history = HistoryIdText(series->id());
     choice.set_title("Restore the backup, " + UpTo(StandingOf(*series)));
     if (names_series) {
       choice.set_name("restore-" + (series->id().none() ? series->name : history.substr(0, 8)));
-      step->set_history(series->name);
+      step.set_history(series->name);
       choice.add_gives_up("all but " + series->name);
       Say("It is " + backup::DescribeSeries(*series) + ". The writes of any other are lost.",
           &choice);
     }
   }
-  Say("Writes that never reached the backup are lost. If the volumes are only late, mount them "
-      "instead. " +
-          std::string(kWatchersReadAgain),
-      &choice);
+  std::string effect = "Writes that never reached the backup are lost. ";
+  if (std::ranges::any_of(survey.nodes, [](const Peer& node) {
+        return Responds(node) && AnyDataOf(node) == nullptr;
+      }))
+    effect += "If the volumes are only late, mount them instead. ";
+  if (std::ranges::any_of(survey.nodes, AnyDataOf))
+    effect += "The members' data is kept in a folder set-aside.TIME. ";
+  Say(effect + std::string(kWatchersReadAgain), &choice);
   choice.add_gives_up("the volumes");
-  if (GiveUpDataOfWaitingNodes(survey, series, &choice)) choice.set_is_default(false);
-  NameMembers(survey, step, &choice);
+  if (GiveUpUnusedData(survey, series, &choice)) choice.set_is_default(false);
+  NameMembers(survey, &step, &choice);
+  for (const Peer& node : survey.nodes) {
+    if (const Standing* const data = UsableData(node))
+      choice.add_gives_up("history " + HistoryIdText(data->history.id));
+  }
+  // Nodes that wait learn the choice from each other, but those that run must be told. This node passes the
+  // steps on, so it goes last.
+  for (const Peer& node : survey.nodes | std::views::drop(1)) {
+    if (node.standing) AddStep(RecoverRequest::RESTORE, node, &choice)->MergeFrom(step);
+  }
+  *choice.add_steps() = std::move(step);
   return choice;
 }
 
@@ -483,7 +510,10 @@ Choice ChooseToBeginEmpty(const Survey& survey) {
   Choice choice = NewChoice("begin-empty", "Begin a new cluster without keys, users or logins");
   for (const backup::Series& series : BackupsIn(survey))
     GiveUpBackup(survey, series, nullptr, &choice);
-  if (BackupsIn(survey).empty()) Say("Loses any data that the cluster has had.", &choice);
+  Say(BackupsIn(survey).empty()
+          ? "Loses any data that the cluster has had."
+          : "raftkvctl doctor reports that old backup until you move it away.",
+      &choice);
   choice.add_gives_up("everything");
   RecoverRequest* const step = choice.add_steps();
   step->set_kind(RecoverRequest::BEGIN_EMPTY);

@@ -217,16 +217,27 @@ Status CheckStillRespond(const RecoverRequest& request, std::span<const Peer> pe
   return Status::Ok();
 }
 
-// Data that can't be used makes way for the backup if an operator says so, and if no other member can serve.
+// Data that can't be used makes way for the backup if an operator says so, and if no other member has intact data.
 std::optional<Decision> DecideToGiveWay(const Facts& facts) {
   if (!facts.peers) return Decision{Action::kAskPeers};
-  const auto may_serve = [](const Peer& peer) {
-    return peer.standing && !peer.standing->is_held_by_backup();
-  };
-  if (!facts.flags.has_backup() || std::ranges::any_of(*facts.peers, may_serve))
-    return std::nullopt;
+  if (!facts.flags.has_backup()) return std::nullopt;
+  const RecoverRequest choice = facts.choice.value_or(facts.directory.record.about_backup());
+  Urls stopping;
+  for (const Peer& peer : *facts.peers) {
+    if (!peer.standing || peer.standing->is_held_by_backup()) continue;
+    if (HasIntactData(*peer.standing) || !std::ranges::contains(choice.peer_urls(), peer.url))
+      return std::nullopt;
+    stopping.push_back(peer.url);
+  }
   if (!facts.backups) return Decision{Action::kListBackups};
   if (BackupsOfCluster(facts).empty()) return std::nullopt;
+  // If this node emptied its directory now, those members could heal it with their damage.
+  if (!stopping.empty()) {
+    return WaitBecause(Wait::kLostData,
+                       "an operator has chosen the backup, but the members at " +
+                           Join(stopping, ", ") +
+                           " still run with damaged data. Run raftkvctl recover if this lasts");
+  }
   return Decision{Action::kSetAside, "an operator has chosen the backup in place of this data"};
 }
 

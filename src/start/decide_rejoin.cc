@@ -117,8 +117,13 @@ class Rejoin {
     // A removed member's data is kept by its own history, which may have been lost since.
     const bool is_added_again =
         directory_.removal == Removal::kRemoved && cluster.place == Place::kAwaited;
+    // A node whose database does not open exits, so `recover` can't learn its history. For `heal-NAME`, it puts
+    // the cluster's own history into the new id instead.
+    const bool is_chosen_to_heal =
+        directory_.contents == Contents::kBroken &&
+        IsGivenUpBy(peer, {.peer_urls = own.peer_urls, .history = standing.history});
     cluster.may_replace_data = !directory_.has_data() || cluster.is_own_history || is_added_again ||
-                               IsGivenUpBy(peer, own) ||
+                               is_chosen_to_heal || IsGivenUpBy(peer, own) ||
                                (recovery && !WentOnAfter(*recovery, peer, own, peers_)) ||
                                Mutated(Mutation::kHealAcrossHistories);
     // Intact data is no reason to heal within its own history.

@@ -96,7 +96,11 @@ ClockLead FindClockLead(const Standing& own, std::span<const Peer> peers) {
 bool BelongsInSurvey(const Standing& own, const Flags& flags, const Urls& missed,
                      const Peer& peer) {
   const bool was_removed = peer.waiting && peer.waiting->wait == Wait::kForMembers;
-  return ((Responds(peer) && !was_removed) || std::ranges::contains(missed, peer.url)) &&
+  // A member that a restore has left out may be unable to start, and only the flags still name it.
+  const bool may_be_left_out =
+      !own.history.ancestors.empty() && !backup::PeerUrlsOf(own.membership).contains(peer.url);
+  return ((Responds(peer) ? !was_removed : may_be_left_out) ||
+          std::ranges::contains(missed, peer.url)) &&
          !IsStranger(own, flags, peer);
 }
 

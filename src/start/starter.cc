@@ -3,6 +3,7 @@
 #include <absl/strings/str_split.h>
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
 #include "common/errors/reason.h"
@@ -187,7 +188,12 @@ Status Starter::ClaimAndInspect() {
     facts_.flags = *std::move(claimed);
     RAFTKV_ASSIGN_OR_RETURN(record_, datadir::StartRecordFile::Open(facts_.flags.data_dir, env_));
     desk_->SetNode(facts_.flags);
-    desk_->NoteTaken(record_->Get().go_on_alone());
+    // A damaged member restarts for a restore before the node that passed it on has fetched the response.
+    if (const RecoverRequest taken = record_->Get().about_backup(); !taken.node().empty()) {
+      desk_->NoteTaken(taken);
+      desk_->Respond(taken, ResponseOf(std::string()));
+    }
+    if (record_->Get().has_go_on_alone()) desk_->NoteTaken(record_->Get().go_on_alone());
     is_claimed_ = true;
   }
   const Flags& flags = facts_.flags;
@@ -267,14 +273,19 @@ Urls Starter::UrlsToAsk() const {
   return urls;
 }
 
+void Starter::NoteListed(const std::set<std::string>& series) {
+  if (!listed_series_) listed_series_.emplace();
+  listed_series_->insert_range(series);
+}
+
 void Starter::ListBackups() {
   const bool is_needed = facts_.flags.state != InitialState::kNew ||
                          facts_.restore_flags().if_empty || facts_.directory.has_data();
   auto listed = world_->ListBackups(is_needed ? kFullListingMs : kQuickListingMs,
                                     /*may_create=*/!facts_.restore_flags().if_empty);
   if (listed.ok()) {
-    if (!listed_series_) listed_series_.emplace();
-    for (const backup::Series& series : *listed) listed_series_->insert(series.name);
+    NoteListed(*listed | std::views::transform(&backup::Series::name) |
+               std::ranges::to<std::set>());
   }
   // A backup that was seen does not vanish when its storage fails or is unmounted.
   const bool shows_backup = listed.ok() && !BackupsOfCluster(facts_.flags, *listed).empty();
@@ -362,7 +373,8 @@ Status Starter::Bootstrap(std::span<const Peer> peers) {
   const Flags& flags = facts_.flags;
   Membership members;
   std::optional<ClusterHistory> begun;
-  // A node that has agreed with other founders goes by what it had seen then, unless an operator has chosen.
+  // One of several founders has noted the series when it agreed. A series that it has listed since then may be
+  // that of a later cluster, so it must stay unknown, unless an operator has given it up.
   if (!first_start_ || !flags.has_backup() || facts_.HasChosen(RecoverRequest::BEGIN_EMPTY))
     RAFTKV_RETURN_IF_ERROR(NoteFounding());
   for (const ClusterMember& member : flags.members) {
@@ -496,8 +508,12 @@ Status Starter::Force() {
   RAFTKV_RETURN_IF_ERROR(record_->Update([&flags](StartRecord* record) {
     record->clear_is_contradicted();
     record->clear_go_on_alone();
+    // An earlier choice to restore must not set aside the data that has just been kept.
+    if (record->about_backup().kind() == RecoverRequest::RESTORE) record->clear_about_backup();
     record->set_was_forced(flags.forces_new_cluster);
   }));
+  facts_.choice.reset();
+  desk_->Share(std::nullopt);
   if (is_requested) desk_->Respond(request, ResponseOf(report));
   return Status::Ok();
 }

@@ -83,6 +83,7 @@ class Starter {
   Urls UrlsToAsk() const;
   Status AskPeers();
   void ListBackups();
+  void NoteListed(const std::set<std::string>& series);
   Status AskOwnAddress();
   Status NoteFounding();
   void NoteOrigin(HistoryId history, StartRecord* record) const;

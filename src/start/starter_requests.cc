@@ -9,6 +9,16 @@
 #include "start/starter.h"
 
 namespace raftkv::start {
+namespace {
+
+// Returns whether an operator has left the choice in a stopped node's directory. It then names no members, and
+// is meant for all whose databases don't open.
+bool IsChosenForAllBroken(const RecoverRequest& choice) {
+  return choice.kind() == RecoverRequest::RESTORE && choice.serial() != 0 &&
+         choice.peer_urls().empty();
+}
+
+}  // namespace
 
 Status Starter::ShowWaiting(Wait reason) {
   const DirectoryFacts& directory = facts_.directory;
@@ -101,13 +111,20 @@ void Starter::Adopt(const RecoverRequest& choice) {
 
 // An operator answers at one node for all that have no usable data.
 void Starter::AdoptChoiceOf(const Peer& peer) {
+  // That choice was made on the condition that no member with data responds.
+  if (facts_.choice && IsChosenForAllBroken(*facts_.choice) && peer.standing &&
+      !peer.standing->is_held_by_backup() && HasIntactData(*peer.standing)) {
+    facts_.choice->set_serial(0);
+    desk_->Share(facts_.choice);
+  }
   if (!peer.waiting || !peer.request || !peer.request->node().empty() ||
       !facts_.directory.is_unusable()) {
     return;
   }
   const RecoverRequest& choice = *peer.request;
   const bool is_meant = choice.peer_urls().empty()
-                            ? facts_.directory.contents == Contents::kEmpty
+                            ? facts_.directory.contents == Contents::kEmpty ||
+                                  (IsChosenForAllBroken(choice) && !facts_.directory.opens())
                             : ShareUrl({choice.peer_urls().begin(), choice.peer_urls().end()},
                                        facts_.flags.peer_urls);
   if (is_meant && (!facts_.choice || choice.serial() > facts_.choice->serial())) Adopt(choice);

@@ -80,8 +80,7 @@ void Starter::FindBackup() {
   next_look_ms_ = RetryTime(began_ms);
   facts_.peers.reset();
   if (!found.ok()) return;
-  if (!listed_series_) listed_series_.emplace();
-  listed_series_->insert_range(found->listed);
+  NoteListed(found->listed);
   if (found->version != backup_version_) {
     seen.has_changed = !backup_version_.empty();
     backup_version_ = found->version;

@@ -51,7 +51,7 @@ StatusOr<std::string> Supervisor::Handle(const MemberView& view, const RecoverRe
       return std::string();
     case RecoverRequest::RESTORE:
     case RecoverRequest::KEEP_DATA: {
-      const bool gives_way = request.kind() == RecoverRequest::RESTORE && own.is_damaged &&
+      const bool gives_way = request.kind() == RecoverRequest::RESTORE && !HasIntactData(own) &&
                              !request.peer_urls().empty();
       RAFTKV_RETURN_IF_ERROR(record_.Update([&](StartRecord* record) {
         NoteChoice(request, own.history.id, record);
@@ -100,7 +100,8 @@ Urls Supervisor::UrlsToSurvey(const MemberView& view) const {
 }
 
 RecoverResponse Supervisor::MakeSurvey(const MemberView& view, const RecoverRequest& wish) {
-  if (!ForeignNodes().empty() || view.leader.none()) NoteLastWrite(view, /*worked_ms=*/0);
+  if (!ForeignNodes().empty() || view.leader.none() || StandingAt(view).is_damaged)
+    NoteLastWrite(view, /*worked_ms=*/0);
   Questions questions = AskEverybody(view);
   questions.is_urgent = true;
   StatusOr<std::vector<Peer>> peers = world_->Ask(questions);

@@ -388,6 +388,29 @@ TEST(Decide, ADamagedMemberRunsUntilItIsItsTurn) {
   EXPECT_EQ(Decided(facts), "open");
 }
 
+TEST(Decide, BrokenDataOfAnotherHistoryIsReplacedOnlyIfAnOperatorHasAddedTheNode) {
+  Facts facts = Make("broken", "", "twin-awaits");
+  EXPECT_EQ(Decided(facts), "refuse");
+  for (Peer& peer : *facts.peers) peer.members[0].id = IdThatGivesUp(Founded(60), 5ull << 40);
+  EXPECT_EQ(Decided(facts), "join");
+  facts.directory = Directory("given-up");
+  EXPECT_EQ(Decided(facts), "open") << "intact data is given up only by name";
+}
+
+TEST(Decide, DamagedDataMakesWayForTheBackupOnlyOnceNoOtherMemberRuns) {
+  Facts facts = Make("damaged", "backup", "ours");
+  RecoverRequest& choice = *facts.directory.record.mutable_about_backup();
+  choice.set_kind(RecoverRequest::RESTORE);
+  for (const char* url : {"u1", "u2", "u3"}) choice.add_peer_urls(url);
+  facts.peers->at(0).standing->is_damaged = true;
+  facts.peers->at(1).standing->last = {Index(20), Term(2)};
+  EXPECT_EQ(Decided(facts), "open") << "n3 is intact";
+  facts.peers->at(1).standing->last = {};
+  EXPECT_EQ(Decided(facts), "wait") << "n3 has just joined";
+  facts.peers = {Other(2, "empty"), Other(3, "silent")};
+  EXPECT_EQ(Decided(facts), "set-aside");
+}
+
 // n2 and n3 run 0.5.0 under a hold, which only n1's directory tells.
 Facts InHeldCluster() {
   Facts facts = Make("sound", "", "ours");

@@ -347,7 +347,10 @@ Story::Cure Story::DamageMembers(bool is_whole) {
   world_->Trace("MISHAP: tables are damaged");
   world_->Count(Event::kDamage);
   const bool is_calm = is_alone_ && is_whole && world_->crashes_left == 0;
-  const std::vector<Host*> struck = site_.Draw(rng_.Percent(75) ? site_.size() - 1 : 1);
+  const bool strikes_all = rng_.Percent(15);
+  const std::vector<Host*> struck = site_.Draw(strikes_all        ? site_.size()
+                                               : rng_.Percent(75) ? site_.size() - 1
+                                                                  : 1);
   bool is_noticed = true;  // the bit may lie where no list reads
   for (Host* machine : struck) {
     machine->ends_by_damage = 0;
@@ -360,7 +363,8 @@ Story::Cure Story::DamageMembers(bool is_whole) {
     LoseVolumes(/*of_all=*/true);
     return Cure::kOperator;
   }
-  if (!flags_.heals || !is_noticed || (!is_calm && rng_.Percent(50))) return Cure::kOperator;
+  if (strikes_all || !flags_.heals || !is_noticed || (!is_calm && rng_.Percent(50)))
+    return Cure::kOperator;
   world_->RunFor(kWritePauseMaxUs + kSecond);
   // Damage in the wrong place ends a member, and then it can't wait for its turn.
   const auto ended = std::ranges::count_if(

@@ -1,6 +1,7 @@
 """With no flag but --backup-to, nodes wait on a bad day, and `raftkvctl recover` alone ends each one."""
 
 import json
+import random
 import re
 import shutil
 import subprocess
@@ -10,6 +11,7 @@ from backup.copies import finding, has_set_aside, put_copies_back, take_copies, 
 from harness.auth import outcome
 from harness.backups import use_bucket, values, wait_backed_up
 from harness.cluster import BIN_DIR
+from harness.damage import flip_a_bit
 from harness.s3_mock import S3Mock
 from harness.sites import divide, wait_for_roles
 from harness.tools import members, raftkvctl, replace_member, run_raftkvctl
@@ -197,6 +199,50 @@ def test_a_damaged_single_node_makes_way_for_its_backup(make):
     raftkvctl([], "recover", node.data_dir, "--choose", "restore")
     wait_serves([node.start()], b"kept")
     assert has_set_aside(node)
+
+
+@pytest.mark.parametrize("others", ["start", "are left out"])
+def test_members_of_which_none_can_start_make_way_for_their_backup(make, others):
+    cluster = make(3).start()
+    n1, *rest = cluster.nodes
+    write(cluster, b"kept")
+    cluster.stop()
+    cluster.leader_of_term.clear()
+    for node in cluster.nodes:
+        (node.db_dir / "CURRENT").unlink()
+    raftkvctl([], "recover", n1.data_dir, "--choose", "restore")
+    n1.start().wait_for_log("a restore needs all members")
+    if others == "are left out":
+        recover(n1, "--choose", "restore")
+    for node in rest:
+        if others == "are left out":
+            recover(n1, "--choose", f"heal-{node.name}")
+            wait_serves([node.start()], b"kept")
+        else:
+            node.start()
+    wait_serves(cluster.nodes, b"kept")
+    assert all(has_set_aside(node) for node in cluster.nodes)
+
+
+@pytest.mark.parametrize("heal", ["false", "true"])
+def test_members_that_all_run_with_damaged_data_make_way_for_their_backup(make, heal):
+    cluster = make(3, heal=heal).start()
+    rng = random.Random(1)
+    for i in range(200):
+        cluster.leader().client.put(b"large/%03d" % i, rng.randbytes(500))
+    write(cluster, b"kept")
+    state = values(cluster.leader())
+    cluster.stop()
+    for node in cluster.nodes:
+        flip_a_bit(node)
+    cluster.start()
+    for node in cluster.nodes:
+        assert outcome(values, node) != "OK"
+    choices(cluster.nodes[0], "restore")
+    recover(cluster.nodes[0], "--yes", code=1)
+    recover(cluster.nodes[0], "--choose", "restore")
+    for node in cluster.nodes:
+        assert values(node) == state and has_set_aside(node)
 
 
 def test_a_restore_of_an_earlier_revision_keeps_its_point_through_a_crash(make):

@@ -8,6 +8,7 @@ import shutil
 import pytest
 from harness import auth, releases, start_record
 from harness.backups import QUICK, values, wait_backed_up
+from harness.damage import flip_a_bit
 from harness.tools import members, raftkvctl, restore, run_raftkvctl
 from harness.wait import wait_until
 from harness.waiting import HAS_BACKUP, LOST_DATA, SPLIT, recover, start_waiting, wait_withholds
@@ -244,14 +245,6 @@ def test_a_member_that_was_left_out_waits_for_the_recovered_cluster(make_cluster
     assert not set_aside(cluster)
     first.start()
     wait_united(cluster, state)
-
-
-def flip_a_bit(node):
-    table = max((name for name in node.db_dir.glob("*.sst") if b"raft_log" not in name.read_bytes()),
-                key=lambda name: name.stat().st_size)
-    content = bytearray(table.read_bytes())
-    content[len(content) // 2] ^= 1
-    table.write_bytes(content)
 
 
 def test_a_merge_that_meets_damage_reports_it_and_the_member_goes_on(make_cluster):

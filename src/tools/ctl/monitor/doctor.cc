@@ -318,7 +318,8 @@ class Examination {
     const double reads = MetricOf(member, "raftkv_damaged_reads_total");
     if (reads == 0) return;
     Problem(fmt::format("{} has damaged data: {:.0f} of its reads failed", NameOf(member), reads),
-            "Its log names the file. Use 'raftkvctl member heal', and check its disk.");
+            "Its log names the file. Run 'raftkvctl recover' on a member's machine, and check its "
+            "disk.");
   }
 
   void Space(const MemberOverview& member) {

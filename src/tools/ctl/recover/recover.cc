@@ -72,7 +72,10 @@ class Recovery {
     const StatusOr<Situation> situation = start::LookAround(&door, flags_.wish);
     if (!situation.ok()) return Refuse(situation.status());
     const auto offered = std::ranges::find_if(situation->choices(), [&](const Choice& choice) {
-      return choice.steps(0).kind() == fixed.steps(0).kind() && !choice.steps(0).node().empty();
+      // Only the steps that follow a rollback name a node but no members.
+      const raftkvpb::RecoverRequest& step = choice.steps(0);
+      return step.kind() == fixed.steps(0).kind() && !step.node().empty() &&
+             step.peer_urls().empty();
     });
     const bool is_offered = offered != situation->choices().end();
     if (!is_offered && !keeps_data) {

@@ -55,6 +55,7 @@ Situation::Choice GiveWayToBackup(RecoverRequest wish) {
   choice.add_effects(
       "Writes that never reached the backup are lost. The damaged data is kept in a folder "
       "set-aside.TIME, where raftkv-dump salvage may find them.");
+  choice.add_effects("Other members whose databases don't open set their data aside too.");
   choice.add_effects(
       "The start does this only if there is a backup, and no other member with data responds.");
   wish.set_kind(RecoverRequest::RESTORE);
