@@ -1,6 +1,7 @@
 #include "start/carry_out.h"
 
 #include <algorithm>
+#include <set>
 
 #include "start/desk.h"
 
@@ -108,7 +109,7 @@ StatusOr<Outcome> CarryOut(Door* door, const Choice& agreed, const RecoverReques
   }
   if (agreed.awaited().empty()) return Outcome{.is_done = true};
   Outcome outcome;
-  std::string progress;
+  std::set<std::string> seen;
   int64_t changed_ms = door->SteadyMs();
   int64_t stepped_ms = changed_ms - kRepeatPauseMs;
   while (true) {
@@ -120,10 +121,8 @@ StatusOr<Outcome> CarryOut(Door* door, const Choice& agreed, const RecoverReques
       outcome.is_done = HaveAllArrived(agreed, outcome.situation);
       if (outcome.is_done) return outcome;
       door->OnProgress(outcome.situation);
-      if (std::string latest = ProgressOf(outcome.situation); latest != progress) {
-        progress = std::move(latest);
-        changed_ms = door->SteadyMs();
-      }
+      // A node that ends and is started again and again makes no progress.
+      if (seen.insert(ProgressOf(outcome.situation)).second) changed_ms = door->SteadyMs();
       const Choice* const sequel = FindSequel(agreed, outcome.situation);
       if (sequel != nullptr && door->SteadyMs() >= stepped_ms + kRepeatPauseMs) {
         // A refusal may come from a change that is under way, so the next survey decides.
