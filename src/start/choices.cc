@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <ranges>
+#include <set>
 
 #include "backup/histories.h"
 #include "common/formats/moment.h"
@@ -419,20 +420,24 @@ Choice ChooseNewerBackup(const Survey& survey, const Side& side, const Peer& hel
   const backup::Series* const series = NewerSeries(survey, *UsableData(*side.best));
   Choice choice =
       NewChoice("restore", "Restore the backup" + (series ? ", " + UpTo(StandingOf(*series)) : ""));
-  const auto ahead = std::ranges::find_if(side.nodes, [](const Peer* node) {
-    return UsableData(*node)->rollback == Rollback::kConflict;
-  });
   const bool loses_writes = GiveUpUnusedData(survey, series, &choice);
-  if (ahead == side.nodes.end()) {
+  // Members of other histories follow the choice too. One of each history stands for the rest.
+  std::set<HistoryId> ahead;
+  for (const Peer& node : survey.nodes) {
+    if (!node.standing || node.standing->rollback != Rollback::kConflict ||
+        !ahead.insert(node.standing->history.id).second)
+      continue;
+    if (series == nullptr || !GiveUpLog(node, NameOf(node), StandingOf(*series), &choice))
+      Say("Loses the writes of " + NameOf(node) + " that the backup lacks.", &choice);
+  }
+  if (ahead.empty()) {
     Say(std::string(loses_writes ? "" : "Loses no write that a member has. ") +
             "Writes that never reached the backup stay lost.",
         &choice);
     choice.set_is_default(!loses_writes);
-  } else if (series == nullptr ||
-             !GiveUpLog(**ahead, NameOf(**ahead), StandingOf(*series), &choice)) {
-    Say("Loses the writes of " + NameOf(**ahead) + " that the backup lacks.", &choice);
+  } else {
+    choice.add_gives_up("writes that the backup lacks");
   }
-  if (ahead != side.nodes.end()) choice.add_gives_up("writes that the backup lacks");
   Say("The members' data is kept in a folder set-aside.TIME. " + std::string(kWatchersReadAgain),
       &choice);
   AddStep(RecoverRequest::RESTORE, held, &choice);

@@ -222,6 +222,21 @@ TEST_F(AssessTest, AMemberThatHasJustJoinedIsNoIntactCopy) {
   EXPECT_FALSE(At(1)->is_busy());
 }
 
+TEST_F(AssessTest, ARestoreNamesTheWritesOfAMemberOfAnotherHistory) {
+  members_.learners.clear();
+  for (const uint64_t id : {1, 2, 3}) {
+    Standing& member = Runs(id, 20);
+    member.rollback = Rollback::kBehind;
+    member.wait = Wait::kOldData;
+  }
+  EXPECT_THAT(ChoicesAt(1), ElementsAre("restore!", "keep-old"));
+  Standing& third = *running_[3].standing;
+  third.history = FoundedHistory(ClusterId(7), {{NodeId(1), 60}});
+  third.rollback = Rollback::kConflict;
+  EXPECT_THAT(ChoicesAt(1), ElementsAre("restore", "keep-old"));
+  EXPECT_THAT(At(1)->choices(0).effects(0), HasSubstr("Loses the writes of n3"));
+}
+
 TEST_F(AssessTest, FlagsThatAreMerelyOutOfDateRaiseNoDoubt) {
   const Standing own = Runs(1, 20);
   Flags flags{
