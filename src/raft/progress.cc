@@ -55,7 +55,8 @@ void Progress::OnSent(Index last, uint64_t bytes, Index commit) {
 bool Progress::OnHeard(uint64_t run) {
   if (run < run_) return false;
   if (run > run_ && run_ != 0) {
-    if (state_ != State::kSnapshot) BecomeProbe(match_ + 1);
+    // Without a match, a probe at entry 1 would find that cut off, and ask for a needless snapshot.
+    if (state_ != State::kSnapshot) BecomeProbe(match_.none() ? next_ : match_ + 1);
     match_ = Index();
     last_round_was_short_ = false;  // it may lack what was brought to it
   }

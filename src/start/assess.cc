@@ -325,7 +325,9 @@ class Assessment {
       return Responds(node) && (side.Has(node) ? !HasItsPlace(node) : IsAboutToJoin(side, node));
     });
     if (is_any_joining && side.witness->standing->is_damaged) {
-      Say("Members wait for data from " + NameOf(*side.witness) + ", whose own is damaged.");
+      Say("Members wait for data from " + NameOf(*side.witness) +
+          ", whose own is damaged. If that lasts, stop the damaged members, and run raftkvctl "
+          "recover at an intact one.");
     } else if (is_any_joining) {
       Busy("Members are catching up.");
     }

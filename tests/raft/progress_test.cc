@@ -45,6 +45,13 @@ TEST(ProgressTest, WhatWasCountedOutlivesARestart) {
   EXPECT_FALSE(progress.OnHeard(1)) << "that run has ended";
 }
 
+TEST(ProgressTest, AFollowerThatRestartsTwiceIsProbedWhereItWas) {
+  Progress progress = Replicating(7);
+  for (uint64_t run = 1; run <= 3; ++run) EXPECT_TRUE(progress.OnHeard(run));
+  EXPECT_EQ(progress.state(), State::kProbe);
+  EXPECT_EQ(progress.next(), Index(8));
+}
+
 TEST(ProgressTest, PipelinesUpToTheMessageLimit) {
   Progress progress = Replicating(4);
   for (uint64_t last = 5; last <= 7; ++last) {
