@@ -34,6 +34,14 @@ bool RulesOutTakeover(const Standing& own, const Standing& other) {
   return other.wait == Wait::kNone && members.IsVoter(other.member);
 }
 
+// Returns whether `other` was recovered from a history that `own` came from too, and has taken writes since.
+bool HasGoneOnFromAncestor(const Standing& own, const Standing& other) {
+  if (other.history.ancestors.empty() || DescendsFrom(own.history, other.history.id)) return false;
+  const HistoryBranch& branch = other.history.ancestors.front();
+  return branch.is_recovery && !branch.is_rollback && DescendsFrom(own.history, branch.id) &&
+         other.last_write.index > branch.position.index;
+}
+
 // Returns whether `peer` has acknowledged writes that this member lacks, and that no operator has given up.
 bool IsRival(const Standing& own, const Peer& peer, std::span<const Peer> peers, bool was_rival) {
   if (!peer.standing || own.is_contradicted || !HoldsOtherHistory(own, *peer.standing))
@@ -48,6 +56,9 @@ bool IsRival(const Standing& own, const Peer& peer, std::span<const Peer> peers,
     return was_rival || other.wait == Wait::kSplit || other.is_contradicted;
   if (const auto recovery = FindRecoveryBeside(own, other))
     return was_rival || other.last_write.index > recovery->position.index;
+  // It has stopped because this cluster lists it (IsClaimedBy), but it served until they met.
+  if (!listed.none() && other.wait == Wait::kSplit && HasGoneOnFromAncestor(own, other))
+    return true;
   // A rival that has begun yet another history has taken its writes along.
   if (own.history.id != other.history.id) return was_rival;
   return !own.history.id.none() &&

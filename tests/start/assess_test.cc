@@ -211,6 +211,12 @@ TEST_F(AssessTest, ASurvivorOfOldDataStopsWhileARestoredClusterListsIt) {
   EXPECT_EQ(ReviseDoubts({}, own, {}, PeersOf(1)).wait(), Wait::kNone) << "n2 was left out";
   other.history = {.id = HistoryId(200), .cluster = source.cluster, .ancestors = {source}};
   EXPECT_EQ(ReviseDoubts({}, own, {}, PeersOf(1)).wait(), Wait::kSplit);
+
+  own.wait = Wait::kSplit;
+  running_[1].standing = own;
+  EXPECT_EQ(ReviseDoubts({}, other, {}, PeersOf(2)).wait(), Wait::kNone) << "n1 took no write";
+  running_[1].standing->last_write.index = Index(25);
+  EXPECT_EQ(ReviseDoubts({}, other, {}, PeersOf(2)).wait(), Wait::kSplit);
 }
 
 TEST_F(AssessTest, AMemberThatHasJustJoinedIsNoIntactCopy) {
