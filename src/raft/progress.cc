@@ -55,7 +55,7 @@ void Progress::OnSent(Index last, uint64_t bytes, Index commit) {
 bool Progress::OnHeard(uint64_t run) {
   if (run < run_) return false;
   if (run > run_ && run_ != 0) {
-    // Without a match, a probe at entry 1 would find that cut off, and ask for a needless snapshot.
+    // If no match is known, match_ + 1 is entry 1. That may be compacted, which would cost a snapshot.
     if (state_ != State::kSnapshot) BecomeProbe(match_.none() ? next_ : match_ + 1);
     match_ = Index();
     last_round_was_short_ = false;  // it may lack what was brought to it

@@ -121,7 +121,7 @@ StatusOr<Outcome> CarryOut(Door* door, const Choice& agreed, const RecoverReques
       outcome.is_done = HaveAllArrived(agreed, outcome.situation);
       if (outcome.is_done) return outcome;
       door->OnProgress(outcome.situation);
-      // A node that ends and is started again and again makes no progress.
+      // Only a new state counts as progress, because a node in a crash loop repeats its states.
       if (seen.insert(ProgressOf(outcome.situation)).second) changed_ms = door->SteadyMs();
       const Choice* const sequel = FindSequel(agreed, outcome.situation);
       if (sequel != nullptr && door->SteadyMs() >= stepped_ms + kRepeatPauseMs) {

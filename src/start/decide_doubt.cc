@@ -56,7 +56,7 @@ bool IsRival(const Standing& own, const Peer& peer, std::span<const Peer> peers,
     return was_rival || other.wait == Wait::kSplit || other.is_contradicted;
   if (const auto recovery = FindRecoveryBeside(own, other))
     return was_rival || other.last_write.index > recovery->position.index;
-  // It has stopped because this cluster lists it (IsClaimedBy), but it served until they met.
+  // The other node has stopped because this cluster lists it (IsClaimedBy), but it took writes before that.
   if (!listed.none() && other.wait == Wait::kSplit && HasGoneOnFromAncestor(own, other))
     return true;
   // A rival that has begun yet another history has taken its writes along.

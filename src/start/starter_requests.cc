@@ -111,7 +111,8 @@ void Starter::Adopt(const RecoverRequest& choice) {
 
 // An operator answers at one node for all that have no usable data.
 void Starter::AdoptChoiceOf(const Peer& peer) {
-  // That choice was made on the condition that no member with data responds.
+  // Such a restore was chosen for the case that no member with data responds. Once one does, serial 0
+  // keeps broken members from adopting the choice later.
   if (facts_.choice && IsChosenForAllBroken(*facts_.choice) && peer.standing &&
       !peer.standing->is_held_by_backup() && HasIntactData(*peer.standing)) {
     facts_.choice->set_serial(0);
